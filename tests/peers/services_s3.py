@@ -112,7 +112,7 @@ def writes_have_checksums_and_types(network):
 
 def an_export_replaces_no_object_that_appears_meanwhile(network):
     def race(request):
-        if request.command == "PUT":
+        if request.command in ("PUT", "POST") and set(request.query) <= {"uploadId"}:
             bucket.objects[request.key] = b"other"
         return request.headers["If-None-Match"] == "*" and error(412, "PreconditionFailed")
 
@@ -122,7 +122,12 @@ def an_export_replaces_no_object_that_appears_meanwhile(network):
         assert "E_DESTINATION" in bucket.node.error("remote", "export", cid, f"s3://b/{size}", "--endpoint", bucket.url)
         assert bucket.objects[str(size)] == b"other"
     bucket.intercept = lambda it: "If-None-Match" in it.headers and error(501, "NotImplemented")
-    assert bucket.remote("export", cid, "s3://b/plain")["written"] == 1
+    for size in (9 << 20, 10):
+        assert bucket.remote("export", bucket.node.add(network.file(size)), f"s3://b/plain{size}")["written"] == 1
+    bucket.intercept = lambda it: "partNumber" in it.query and bucket.objects.update(late=b"other")
+    cid = bucket.node.add(network.file(9 << 20))
+    bucket.node.error("remote", "export", cid, "s3://b/late", "--endpoint", bucket.url)
+    assert bucket.objects["late"] == b"other"
 
 
 def mistakes_and_retries_are_reported(network):

@@ -38,6 +38,8 @@ pub(super) struct Observed {
     pub not_understood: u64,
     pub unlisted: LeftOut,
     pub on_retry: Option<fn(&RemoteError)>,
+    /// Whether completing a multipart upload must not replace an object.
+    pub creates_only: bool,
     reported_at: Option<Instant>,
 }
 
@@ -105,14 +107,41 @@ impl Connector {
     }
 
     async fn send(&self, request: HttpRequest) -> Result<(Purpose, Response), Failed> {
-        let request = Request::try_from(request.map(Body::wrap))
+        let mut request = Request::try_from(request.map(Body::wrap))
             .map_err(|error| permanent(transport_error(error)))?;
+        if self.is_issuer && request.url().query().is_some() {
+            // A token file that was written by hand ends with a newline.
+            let pairs = Vec::from_iter(request.url().query_pairs().into_owned());
+            request
+                .url_mut()
+                .query_pairs_mut()
+                .clear()
+                .extend_pairs(pairs.iter().map(|(key, value)| (key, value.trim())));
+        }
         let purpose = if self.is_issuer { Purpose::Write } else { Purpose::of(&request) };
         let sent = self.policy.send(RequestBuilder::from_parts(self.client.clone(), request)).await;
         Ok((purpose, sent.map_err(interrupted)?))
     }
 
-    async fn attempt(&self, mut request: HttpRequest) -> Result<HttpResponse, Failed> {
+    /// `object_store` cannot make the completion of an upload conditional. Not all servers know the condition.
+    async fn attempt(&self, request: HttpRequest) -> Result<HttpResponse, Failed> {
+        let is_completion = request.method() == Method::POST
+            && request.uri().query().is_some_and(|it| it.starts_with("uploadId="));
+        let (creates_only, before) = self.observed.read(|it| (it.creates_only, it.not_understood));
+        if is_completion && creates_only {
+            let mut conditional = request.clone();
+            conditional.headers_mut().insert("if-none-match", HeaderValue::from_static("*"));
+            match self.exchange(conditional).await {
+                Err(failed)
+                    if !failed.is_transient
+                        && self.observed.read(|it| it.not_understood) > before => {}
+                response => return response,
+            }
+        }
+        self.exchange(request).await
+    }
+
+    async fn exchange(&self, mut request: HttpRequest) -> Result<HttpResponse, Failed> {
         let (purpose, mut response) = self.send(request.clone()).await?;
         if matches!(purpose, Purpose::Read { .. }) && is_decompressed(&response) {
             // Not at first, because other servers would then compress what was stored uncompressed.

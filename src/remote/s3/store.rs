@@ -63,6 +63,11 @@ impl Store {
         plain.or(result)
     }
 
+    /// Whether completing a multipart upload fails if its key exists, on servers that can check this.
+    pub fn set_creates_only(&self, creates_only: bool) {
+        self.observed.write(|it| it.creates_only = creates_only);
+    }
+
     /// Has `report` called, at most every 10 s, with a failure that is being retried.
     pub fn on_retry(&self, report: fn(&RemoteError)) {
         self.observed.write(|it| it.on_retry = Some(report));

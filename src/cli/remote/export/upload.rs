@@ -54,6 +54,7 @@ pub(super) struct Uploader<'a> {
 impl<'a> Uploader<'a> {
     /// Without `overwrite`, an object with other content is an error.
     pub(super) fn new(bucket: &'a Bucket, overwrite: bool) -> Self {
+        bucket.store.set_creates_only(!overwrite);
         Self {
             bucket,
             overwrite,
@@ -172,12 +173,15 @@ impl<'a> Uploader<'a> {
             };
             joined.map_err(stopped)?.map_err(failed)?;
         }
-        // `object_store` cannot make this conditional.
+        // For servers that ignore the condition.
         if self.is_exported(file).await? {
             return Ok(());
         }
-        guard.upload.complete().await.map_err(failed)?;
-        guard.is_complete = true;
+        match guard.upload.complete().await {
+            Ok(_) => guard.is_complete = true,
+            Err(_) if self.is_exported(file).await? => {}
+            Err(error) => return Err(failed(error)),
+        }
         Ok(())
     }
 }

@@ -134,6 +134,9 @@ async fn a_role_is_used_only_on_request() {
         assert!(last_header(&server, "authorization").contains("=role/"));
         assert_eq!(issuer.requests().len(), requests);
     }
+    std::fs::write(token, "jwt\n").unwrap();
+    put(&open(&role, &web).unwrap()).await.unwrap();
+    assert_eq!(issuer.requests()[5].query["WebIdentityToken"], "jwt");
     for variables in [&web[..1], &in_pod("no URL"), &[("AWS_EC2_METADATA_DISABLED", "true")]] {
         assert!(open(&role, variables).is_err());
     }
