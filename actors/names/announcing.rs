@@ -4,6 +4,7 @@ mod entities;
 mod roots;
 mod saved;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_handlers::deny::denylist;
 use ipfs_kit_handlers::{Caller, Context, failure};
+use tokio::time::Instant;
 
 use crate::announcing::roots::{Roots, Update};
 use crate::announcing::saved::Saved;
@@ -37,6 +39,12 @@ const PEERS_PAUSE: Duration = Duration::from_secs(1);
 
 /// Between attempts to reach the public DHT, once only the LAN DHT has taken an announcement.
 const PUBLIC_PAUSE: Duration = Duration::from_secs(120);
+
+/// Between looks at the node's addresses.
+const ADDRESSES_PAUSE: Duration = Duration::from_secs(60);
+
+/// Between sweeps for changed addresses, because relays may change often.
+const ADDRESS_SWEEP_PAUSE: Duration = Duration::from_secs(3600);
 
 pub struct Announcer {
     ctx: Arc<Context>,
@@ -70,6 +78,7 @@ enum Event {
     /// With a key of the batch, if the public DHT should have got it and did not, and with the keys to announce again.
     Done(Input<u64>, Option<Cid>, Vec<u64>),
     ReachedPublic,
+    AddressLost,
 }
 
 struct Sweeper<'a> {
@@ -91,6 +100,7 @@ impl Sweeper<'_> {
         let mut inputs = vec![if is_stale { Input::SweepAll } else { Input::Wake }];
         let mut running: FuturesUnordered<BoxFuture<'_, Event>> = FuturesUnordered::new();
         running.push(self.roots.next().map(Event::Listed).boxed());
+        running.push(self.address_lost(ADDRESSES_PAUSE).boxed());
         let (mut wake_ms, mut awaits_public) = (u64::MAX, false);
         loop {
             let (mut effects, mut next) = (Vec::new(), saved);
@@ -101,18 +111,8 @@ impl Sweeper<'_> {
                 match effect {
                     Effect::Save(cursor) => next.cursor = cursor,
                     Effect::WakeAt(at_ms) => wake_ms = at_ms,
-                    Effect::Sweep(slices) => {
-                        let swept = |keys| Input::Swept { keys };
-                        running.push(self.provide(
-                            self.roots.within(slices),
-                            swept,
-                            Input::SweepFailed,
-                        ));
-                    }
-                    Effect::Announce(new) => {
-                        let done = |_| Input::Announced;
-                        running.push(self.provide(self.roots.at(new), done, Input::AnnounceFailed));
-                    }
+                    Effect::Sweep(slices) => running.push(self.sweep(self.roots.within(slices))),
+                    Effect::Announce(new) => running.push(self.announce(new)),
                 }
             }
             if schedule.is_settled() && next.fingerprint != listed.fingerprint {
@@ -144,12 +144,27 @@ impl Sweeper<'_> {
                     awaits_public = false;
                     inputs.push(Input::SweepAll);
                 }
+                Ok(Some(Event::AddressLost)) => {
+                    inputs.push(Input::SweepAll);
+                    running.push(self.address_lost(ADDRESS_SWEEP_PAUSE).boxed());
+                }
                 Ok(None) | Err(_) => {
                     wake_ms = u64::MAX;
                     inputs.push(Input::Wake);
                 }
             }
         }
+    }
+
+    fn sweep<'s>(
+        &'s self,
+        keys: impl Future<Output = Result<Vec<Cid>, Failure>> + Send + 's,
+    ) -> BoxFuture<'s, Event> {
+        self.provide(keys, |keys| Input::Swept { keys }, Input::SweepFailed)
+    }
+
+    fn announce(&self, new: Vec<u64>) -> BoxFuture<'_, Event> {
+        self.provide(self.roots.at(new), |_| Input::Announced, Input::AnnounceFailed)
     }
 
     /// Announces keys, which are listed once there is a peer to tell, so that a pin removed meanwhile is left out.
@@ -184,6 +199,21 @@ impl Sweeper<'_> {
                 Event::Done(failed, None, Vec::new())
             })
         }))
+    }
+
+    /// Ends after at least `pause`, when provider records may have an address that the node has replaced.
+    async fn address_lost(&self, pause: Duration) -> Event {
+        let (mut seen, mut is_changed, begun) = (BTreeSet::new(), false, Instant::now());
+        loop {
+            let now =
+                BTreeSet::from_iter(self.swarm.info().await.into_iter().flat_map(|it| it.addrs));
+            is_changed |= !seen.is_empty() && !now.is_subset(&seen);
+            if is_changed && !now.is_empty() && !seen.is_subset(&now) && begun.elapsed() >= pause {
+                return Event::AddressLost;
+            }
+            seen.extend(now);
+            tokio::time::sleep(ADDRESSES_PAUSE).await;
+        }
     }
 
     async fn first_dht_peer(&self) -> NetworkMode {

@@ -26,6 +26,8 @@ use ipfs_kit_core::pin::network::Announce;
 pub struct DhtState {
     /// Every query fails while this is set.
     pub is_down: bool,
+    /// What every node takes for its own addresses.
+    pub addrs: Vec<String>,
     pub provided: BTreeSet<Cid>,
     /// The newest record of each name.
     pub names: BTreeMap<String, Bytes>,
@@ -66,7 +68,7 @@ impl Swarm for SimDht {
     fn info(&self) -> Answer<'_, SwarmInfo> {
         Box::pin(ready(Ok(SwarmInfo {
             id: String::new(),
-            addrs: Vec::new(),
+            addrs: self.0.read(|it| it.addrs.clone()),
             network: NetworkMode::Public,
             serves: true,
             reachability: Reachability::Public,

@@ -59,9 +59,15 @@ fn failure(error: Error) -> Failure {
     Failure::new(code, error.to_string()).hint(hint)
 }
 
+/// libp2p does not read a peer ID that is written as a CID.
+fn with_base58_id(address: &str) -> String {
+    let (before, id) = address.split_at(address.rfind('/').map_or(0, |at| at + 1));
+    Name::parse(id).map_or_else(|| address.to_owned(), |id| format!("{before}{}", id.peer_id()))
+}
+
 fn parse(peer: &str) -> Result<PeerAddr, Failure> {
     let parsed = match peer.len() <= PEER_LEN_BYTES_MAX {
-        true => peer.trim().parse().map_err(|error: AddrError| error.to_string()),
+        true => with_base58_id(peer.trim()).parse().map_err(|error: AddrError| error.to_string()),
         false => Err(format!("a peer's address has at most {PEER_LEN_BYTES_MAX} bytes")),
     };
     parsed.map_err(|reason| {
@@ -96,6 +102,17 @@ fn connected(info: PeerInfo) -> SwarmPeer {
 fn no_dht_peer(what: &str) -> Failure {
     Failure::new(Code::Unavailable, format!("{what}: no DHT peer could be reached"))
         .hint("connect to one with `swarm.connect`, or set ipfs.bootstrap, for example to auto")
+}
+
+async fn not_announced(handle: &Handle) -> Failure {
+    match handle.lacks_public_address().await {
+        Ok(true) => Failure::new(
+            Code::Unavailable,
+            "nothing was announced: this node knows no public address of its own",
+        )
+        .hint("wait until peers have confirmed one, or set ipfs.advertise"),
+        _ => no_dht_peer("nothing was announced"),
+    }
 }
 
 fn dht_key(name: &Name) -> Vec<u8> {
@@ -246,7 +263,7 @@ impl Swarm for Libp2pSwarm {
             match (provided.keys, public_dht || lan_dht) {
                 (0, _) => Err(Failure::new(Code::Usage, format!("the DHT can't store {cid}"))
                     .hint("its hash is inline or too long, so it needs no announcement")),
-                (_, false) => Err(no_dht_peer("nothing was announced")),
+                (_, false) => Err(not_announced(&handle).await),
                 (_, true) => Ok(Announced { cid: cid.into(), public_dht, lan_dht }),
             }
         })
@@ -256,7 +273,7 @@ impl Swarm for Libp2pSwarm {
         self.ask(|handle| async move {
             let provided = handle.provide(cids).await.map_err(failure)?;
             match provided.keys > 0 && provided.public + provided.lan == 0 {
-                true => Err(no_dht_peer("nothing was announced")),
+                true => Err(not_announced(&handle).await),
                 false => Ok((provided.public > 0, provided.missed)),
             }
         })

@@ -245,6 +245,11 @@ impl Dht {
         recipients
     }
 
+    #[cfg(test)]
+    pub(crate) fn forget(&mut self, peer: PeerId) {
+        self.kad.remove_peer(&peer);
+    }
+
     pub(crate) fn running_queries(&self) -> usize {
         self.queries.len()
     }

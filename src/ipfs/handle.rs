@@ -109,6 +109,24 @@ impl Handle {
         provide::provide(self.dht()?, cids).await
     }
 
+    #[cfg(test)]
+    pub(crate) async fn forget(&self, peer: PeerId) {
+        self.client
+            .ask(move |state| state.swarm.behaviour_mut().dhts().for_each(|it| it.forget(peer)))
+            .await
+            .unwrap();
+    }
+
+    /// Whether the public DHT has peers, but the node has no address to give them.
+    pub async fn lacks_public_address(&self) -> Result<bool, Error> {
+        let lacks = self.client.ask(|state| {
+            let (addrs, dht) =
+                (state.own_addrs(), state.swarm.behaviour_mut().dht(crate::addr::Scope::Public));
+            dht.is_some_and(|it| it.has_peers() && it.filter.apply(&addrs).is_empty())
+        });
+        lacks.await
+    }
+
     /// The distinct valid records of `key`, best first. The search stops after `quorum` valid responses, of which the
     /// node's own stores may give two. Kubo uses 16. After `within`, it returns what has arrived.
     /// The flag says whether the DHT responded; if not, it may have better records.

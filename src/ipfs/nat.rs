@@ -17,7 +17,24 @@ pub(crate) struct Nat {
     pub(crate) reachability: Reachability,
     is_dht_automatic: bool,
     announced: Vec<Multiaddr>,
+    inferred: Vec<Multiaddr>,
     relays: Vec<(ListenerId, PeerId)>,
+}
+
+/// AutoNAT confirms only one address. If that has a listener's port, the other ports of its interface are likely to be
+/// mapped in the same way.
+fn behind_one_to_one_nat(confirmed: &Multiaddr, listeners: &[&Multiaddr]) -> Vec<Multiaddr> {
+    let Some(ip @ (Protocol::Ip4(_) | Protocol::Ip6(_))) = confirmed.iter().next() else {
+        return Vec::new();
+    };
+    let is_direct = |it: &&&Multiaddr| !it.iter().any(|part| part == Protocol::P2pCircuit);
+    let mapped = Vec::from_iter(
+        listeners
+            .iter()
+            .filter(is_direct)
+            .filter_map(|it| it.replace(0, |own| (own.tag() == ip.tag()).then(|| ip.clone()))),
+    );
+    if mapped.iter().any(|it| confirmed.starts_with(it)) { mapped } else { Vec::new() }
 }
 
 impl Nat {
@@ -26,6 +43,7 @@ impl Nat {
             reachability: Reachability::Unknown,
             is_dht_automatic: config.dht == DhtMode::Auto,
             announced: config.announce.clone(),
+            inferred: Vec::new(),
             relays: Vec::new(),
         }
     }
@@ -47,10 +65,15 @@ impl Nat {
         };
         tracing::info!(reachability = ?self.reachability, "IPFS reachability changed");
         // AutoNAT confirms addresses, but never withdraws one.
-        if let NatStatus::Public(addr) = old
-            && !self.announced.iter().any(|announced| addr.starts_with(announced))
-        {
-            swarm.remove_external_address(addr);
+        let confirmed = if let NatStatus::Public(addr) = old { Some(addr.clone()) } else { None };
+        for addr in self.inferred.drain(..).chain(confirmed) {
+            if !self.announced.iter().any(|announced| addr.starts_with(announced)) {
+                swarm.remove_external_address(&addr);
+            }
+        }
+        if let NatStatus::Public(addr) = new {
+            self.inferred = behind_one_to_one_nat(addr, &Vec::from_iter(swarm.listeners()));
+            self.inferred.iter().for_each(|it| swarm.add_external_address(it.clone()));
         }
         if self.is_dht_automatic
             && let Some(dht) = swarm.behaviour_mut().dht(Scope::Public)

@@ -8,7 +8,7 @@ import threading
 from clients_dns import serve
 from harness.nodes import OwnPeer, wait_for
 from harness.runner import copy, parser_of, run
-from namespaces_hosts import Host, behind_nat, internet, lan, why_no_nat
+from namespaces_hosts import ONE_TO_ONE_RULES, Host, behind_nat, internet, lan, why_no_nat
 
 
 def peers_of(own):
@@ -97,6 +97,19 @@ def relay_to_a_node_behind_nat(network):
     copy(own, reader, file)
 
 
+def both_transports_behind_a_one_to_one_nat(network):
+    switch = internet(network)
+    kubo = Host(switch).kubo(public=True)
+    own = behind_nat(switch, ONE_TO_ONE_RULES).own(network="public", bootstrap=kubo.address("/quic"))
+    wait_for("a DHT peer", lambda: own.json("id")["public_dht_peers"])
+    early = own.execute("routing", "provide", own.add(network.file(10)))
+    assert verdict_of(own) == "public"
+    own.addresses = [it for it in own.json("id")["addrs"] if it.startswith("/ip4/11.")]
+    for transport in ("/tcp/", "/quic"):
+        Host(switch).kubo(routing="none").connect(own, transport)
+    assert early.returncode == 0 or b"ipfs.advertise" in early.stderr, early
+
+
 def silent_peer_is_dropped(network):
     kubo, own = network.kubo(), network.own()
     own.connect(kubo)
@@ -135,10 +148,10 @@ CASES = [
     mdns_finds_a_local_node,
     public_dht,
     reachable_node_serves_the_dht,
-    relay_to_a_node_behind_nat,
 ]
+NAT_CASES = [relay_to_a_node_behind_nat, both_transports_behind_a_one_to_one_nat]
 
 if __name__ == "__main__":
     parser = parser_of("namespaces.sh", "--kubo")
     reason = why_no_nat()
-    sys.exit(run(parser, CASES, {relay_to_a_node_behind_nat: reason} if reason else None))
+    sys.exit(run(parser, CASES + NAT_CASES, dict.fromkeys(NAT_CASES, reason) if reason else None))

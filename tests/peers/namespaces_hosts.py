@@ -18,6 +18,10 @@ table ip router {
   }
 }
 """
+ONE_TO_ONE_RULES = """
+add chain ip router forwarded { type nat hook prerouting priority -100; }
+add rule ip router forwarded iifname "wan" dnat to 10.2.0.1
+"""
 ENABLE_NAT = ["sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward && nft -f -"]
 
 
@@ -95,12 +99,12 @@ class Host(Namespace):
         return self.adopt(HostedKubo(self.network.options.kubo, self.network.path())).up(self.listen, **settings)
 
 
-def behind_nat(outside):
+def behind_nat(outside, more_rules=""):
     """A host whose only route to the switch `outside` is through a NAT."""
     inside, router = lan(outside.network), Namespace(outside.network)
     outside.plug(router, "wan")
     gateway = inside.plug(router, "lan")
-    subprocess.run([*router.prefix, *ENABLE_NAT], input=NAT_RULES, text=True, check=True)
+    subprocess.run([*router.prefix, *ENABLE_NAT], input=NAT_RULES + more_rules, text=True, check=True)
     host = Host(inside)
     host.ip(f"route add default via {gateway}")
     return host

@@ -121,6 +121,11 @@ fn a_followed_name_outlives_panics_a_new_leader_and_an_outage_of_the_dht() {
         let record = dht.0.read(|it| Record::decode(&it.names[&name]).unwrap());
         assert_eq!(record.value, format!("/ipfs/{}", roots[1]).into_bytes());
         assert!(record.expires_ms > stage.cluster.borrow().world.host(WORKER).clock().wall_ms());
+        for address in ["first", "second"] {
+            dht.0.write(|it| (it.addrs, it.provided) = (vec![address.into()], Default::default()));
+            stage.pass(65_000).await?;
+        }
+        stage.until("the announcement from the new address", 120_000, is_announced).await?;
         finish(stage, WORKER, &roots).await
     });
 }

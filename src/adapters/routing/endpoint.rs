@@ -176,8 +176,8 @@ impl Endpoint {
         let request = self.http.get(format!("{}/ipns/{name}", self.base));
         let (mut response, _slot) = self.send(request.header(ACCEPT, IPNS_RECORD), within).await?;
         match response.status() {
-            // Newer servers report a missing record as text with status 200.
-            StatusCode::OK if has_type(&response, "text/plain") => return Ok(None),
+            // The specification gives every other type this meaning.
+            StatusCode::OK if !has_type(&response, IPNS_RECORD) => return Ok(None),
             StatusCode::OK => {}
             status if is_absent(status) => return Ok(None),
             status => return Err(RouterError::Status(status)),

@@ -160,6 +160,8 @@ async fn only_a_record_that_the_name_has_signed_is_taken_or_sent() {
     assert_eq!(routers.get_name(key(2).name(), PATIENCE).await, None);
     assert_eq!(routers.put_name(key(1).name(), signed.clone().into()).await, 1);
     assert_eq!(routers.put_name(key(2).name(), signed.into()).await, 0);
+    let other = self::routers(&[server(200, "application/json", "{}", false).await]);
+    assert_eq!(other.get_name(key(1).name(), PATIENCE).await, Some(Vec::new()));
 }
 
 #[tokio::test]

@@ -78,6 +78,44 @@ async fn the_best_valid_record_wins() {
     assert!(matches!(invalid, Err(Error::InvalidRecord(_))));
 }
 
+/// The far server is in no routing table of the writer, as most are in a large DHT.
+#[tokio::test]
+async fn a_record_reaches_a_server_that_was_disconnected_during_the_lookup() {
+    let (handle, mut driver) = crate::start(config(Mode::Public)).await.unwrap();
+    let near = Node::start(config(Mode::Public)).await;
+    let far = Node::join(&near, config(Mode::Public)).await;
+    let writer = Node::join(&near, dht_client(Mode::Public)).await;
+    let forget = async || {
+        until(async || writer.dht_peers().await == 3).await;
+        far.handle.disconnect(writer.addr.peer).await.unwrap();
+        until(async || !writer.is_connected_to(&far).await).await;
+        writer.handle.forget(far.addr.peer).await;
+    };
+    let join = async {
+        handle.connect(writer.addr.clone()).await.unwrap();
+        writer.handle.connect(far.addr.clone()).await.unwrap();
+        forget().await;
+    };
+    tokio::select! {
+        biased;
+        ended = &mut driver => panic!("{ended:?}"),
+        () = join => {}
+    }
+    // The lookup lasts while the third server's driver is not polled.
+    let meanwhile = async {
+        until(async || writer.dht_peers().await == 3).await;
+        // By then it has answered.
+        for _ in 0..20 {
+            writer.handle.ping(far.addr.peer).await.unwrap();
+        }
+        forget().await;
+        tokio::spawn(driver);
+    };
+    let (stored, ()) =
+        tokio::join!(writer.handle.put_record(b"/ipns/name".to_vec(), vec![1]), meanwhile);
+    assert_eq!(stored, Ok(3));
+}
+
 #[tokio::test]
 async fn dropping_a_future_cancels_its_query() {
     let (handle, mut driver) = crate::start(config(Mode::Public)).await.unwrap();
