@@ -13,6 +13,8 @@ use ipfs_kit_store::blocks::{BlockStore, Key, Lease, LeaseError, LeaseId};
 const IMPORT_LEASE: &str = "import ";
 /// The same for a lease that keeps only the root block.
 const DIRECT_LEASE: &str = "direct ";
+/// The same for an import that asked for no pin.
+const UNPINNED_LEASE: &str = "unpinned ";
 
 /// Says what the leases of some roots are good for, in their order.
 pub type LeaseJudge =
@@ -79,6 +81,15 @@ pub fn lease_import(blocks: &BlockStore, root: &Cid) -> Result<LeaseId, LeaseErr
     blocks.lease(&format!("{IMPORT_LEASE}{root}"), &[Key::from(root)], None)
 }
 
+/// The same for a root that nobody has promised to keep, so `block.rm` ignores the lease.
+pub fn lease_unpinned(blocks: &BlockStore, root: &Cid) -> Result<LeaseId, LeaseError> {
+    blocks.lease(&format!("{UNPINNED_LEASE}{root}"), &[Key::from(root)], None)
+}
+
+pub(super) fn is_unpinned(lease: &Lease) -> bool {
+    lease.reason.starts_with(UNPINNED_LEASE)
+}
+
 /// Keeps roots that are here and asked for as if they had just been imported: all of them, durable on return,
 /// or none. Each comes with whether its pin is direct.
 pub fn lease_present(blocks: &BlockStore, roots: &[(id::Cid, bool)]) -> Result<(), LeaseError> {
@@ -94,8 +105,11 @@ pub fn lease_present(blocks: &BlockStore, roots: &[(id::Cid, bool)]) -> Result<(
 
 /// The root of the pin that a lease waits for.
 pub fn leased_pin(lease: &Lease) -> Option<Cid> {
-    let reason = &lease.reason;
-    reason.strip_prefix(IMPORT_LEASE).or_else(|| reason.strip_prefix(DIRECT_LEASE))?.parse().ok()
+    [IMPORT_LEASE, DIRECT_LEASE, UNPINNED_LEASE]
+        .iter()
+        .find_map(|it| lease.reason.strip_prefix(it))?
+        .parse()
+        .ok()
 }
 
 /// The CID to walk for the blocks that a lease keeps.

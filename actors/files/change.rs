@@ -98,7 +98,7 @@ impl Handles<ops::FilesCp, Caller> for Files {
             let name = request.from.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
             to = to.join(name).map_err(bad_path)?;
         }
-        let cid = resolve_cid(&self.ctx, &request.from).await?;
+        let cid = resolve_cid(&self.ctx, &request.from, caller).await?;
         link_content(self, cid, to, options, request.expected, caller).await
     }
 }

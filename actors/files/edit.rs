@@ -10,7 +10,7 @@ use ipfs_kit_content::import::BlockSink;
 use ipfs_kit_content::mfs::{
     MfsError, MfsPath, MkdirOptions, PutOptions, RemoveOptions, Tree, WriteOptions, WrittenFile,
 };
-use ipfs_kit_content::profile::{ImportParams, Profile};
+use ipfs_kit_content::profile::{DagShape, ImportParams, Profile};
 use ipfs_kit_content::read::BlockSource;
 use ipfs_kit_content::unixfs::Mtime;
 use ipfs_kit_core::access::Credential;
@@ -19,7 +19,7 @@ use ipfs_kit_core::ops::FilesChanged;
 use ipfs_kit_handlers::{Caller, Context};
 use tokio::sync::oneshot;
 
-/// Kubo's, on every node: members with different import profiles must shard a directory in the same way.
+/// Kubo's, whatever the node's import profile: members would otherwise keep resharding each other's directories.
 pub(crate) const PARAMS: ImportParams = Profile::UnixfsV0_2015.params();
 
 /// A call of one of the editing methods of [`Tree`].
@@ -44,6 +44,7 @@ impl Edit {
     pub(crate) fn apply(
         &self,
         tree: &mut Tree,
+        shape: DagShape,
         local: &(impl BlockSource + BlockSink),
     ) -> Result<(), MfsError> {
         if let Self::Put(path, .., Some(expected)) | Self::Remove(path, _, Some(expected)) = self
@@ -51,6 +52,7 @@ impl Edit {
         {
             return Err(MfsError::Conflict { path: path.to_string() });
         }
+        tree.set_params(shape.apply(PARAMS)?)?;
         match self {
             Self::Mkdir(path, options) => tree.mkdir(path, *options, local),
             Self::Put(path, cid, options, _) => tree.put(path, **cid, *options, local),
@@ -74,6 +76,7 @@ impl Edit {
 /// An edit that waits for its commit.
 pub(crate) struct Queued {
     pub(crate) edit: Arc<Edit>,
+    pub(crate) shape: DagShape,
     /// The named token that makes it; `None` for all other callers.
     pub(crate) credential: Option<Credential>,
     /// An offer is committed alone, under this ID.

@@ -108,7 +108,7 @@ async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
         keep_present(ctx, vec![(root.clone(), false)]).await?;
         offer_once(ctx, &item, |caller| pin_recovered(ctx, root, caller)).await?;
     } else {
-        let workspace = workspace(&service.ctx, Vec::new());
+        let workspace = workspace(&service.ctx, Vec::new(), service.ctx.local_caller().farthest());
         let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
         if stat.1?.links > 0 {
             offer_once(ctx, &item, |caller| link_imported(service, root, &key, caller)).await?;

@@ -48,7 +48,7 @@ pub(crate) async fn find_file(
 ) -> Result<Found, Failure> {
     let snapshot = latest_files(ctx, caller).await?.along(&path);
     let last = path.name().map(|last| name::path_text(last.as_bytes()));
-    let tree = snapshot.tree()?;
+    let tree = snapshot.tree(caller.options.shape)?;
     let (_, stat) =
         snapshot.workspace.run(tree, move |tree, local| tree.stat(&path, local)).await?;
     let stat = stat?;
@@ -59,8 +59,10 @@ pub(crate) async fn find_file(
 impl Handles<ops::FilesStat, Caller> for Files {
     async fn handle(&self, request: FilesPathRequest, caller: Caller) -> Result<FileStat, Failure> {
         let stat = if request.path.starts_with("/ipfs/") {
-            let (cid, workspace) =
-                (resolve_cid(&self.ctx, &request.path).await?, workspace(&self.ctx, Vec::new()));
+            let (cid, workspace) = (
+                resolve_cid(&self.ctx, &request.path, caller).await?,
+                workspace(&self.ctx, Vec::new(), caller.farthest()),
+            );
             workspace.run(cid.to_cid(), |cid, local| Tree::stat_cid(*cid, local)).await?.1?
         } else {
             find_file(&self.ctx, parse_path(&request.path)?, caller).await?.stat
@@ -106,7 +108,7 @@ impl Opens<ops::FilesLs, Io, Caller> for Files {
         caller: Caller,
     ) -> Result<Items<ContentInfo>, Failure> {
         let found = find_file(&self.ctx, parse_path(&path)?, caller).await?;
-        let entries = list_directory(&self.ctx, &found.path(), names_only).await?;
+        let entries = list_directory(&self.ctx, &found.path(), names_only, caller).await?;
         Ok(entries.map(move |entry| entry.map(|entry| found.named(entry))).boxed())
     }
 }
@@ -122,7 +124,7 @@ impl Opens<ops::FilesRead, Io, Caller> for Files {
             let message = format!("{path} is a {}, not a file", kind_name(found.stat.kind));
             return Err(failure(Code::NotAFile, message).hint("`files.ls` lists a directory"));
         }
-        let file = open_file(&self.ctx, &found.path(), range).await?;
+        let file = open_file(&self.ctx, &found.path(), range, caller).await?;
         let root = found.root;
         // A file that is replaced meanwhile stays readable until the stream is dropped.
         let bytes = file.bytes.inspect(move |_| {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Whole;
 use ipfs_kit_content::mfs::Tree;
+use ipfs_kit_content::profile::DagShape;
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{STAGED_MS, staged_claim};
@@ -39,15 +40,15 @@ pub(crate) struct Built {
 pub(crate) async fn build_root(
     ctx: &Context,
     snapshot: &Snapshot,
-    edits: Vec<Arc<Edit>>,
+    edits: Vec<(Arc<Edit>, DagShape)>,
 ) -> Result<Built, Failure> {
     let workspace = &snapshot.workspace;
-    let (mut tree, mut results) = (snapshot.tree()?, Vec::new());
+    let (mut tree, mut results) = (snapshot.tree(DagShape::default())?, Vec::new());
     let mut has_removed = false;
-    for edit in edits {
+    for (edit, shape) in edits {
         let is_removal = matches!(*edit, Edit::Remove(..));
         let (edited, result) =
-            workspace.run(tree, move |tree, local| edit.apply(tree, local)).await?;
+            workspace.run(tree, move |tree, local| edit.apply(tree, shape, local)).await?;
         tree = edited;
         has_removed |= is_removal && result.is_ok();
         results.push(result);
@@ -112,7 +113,7 @@ pub(crate) async fn replicate_ahead(
         return Ok(());
     }
     let snapshot = latest_files(ctx, caller).await?;
-    let mut built = build_root(ctx, &snapshot, vec![edit]).await?;
+    let mut built = build_root(ctx, &snapshot, vec![(edit, caller.options.shape)]).await?;
     built.results.pop().unwrap_or(Ok(()))?;
     replicate_root(ctx, snapshot.head.owner, &built, files_caller(ctx, caller)).await
 }

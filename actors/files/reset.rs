@@ -98,7 +98,7 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
             ));
     }
     // A replica with a corrupt block still has the others.
-    match content_stat(ctx, ops::PathRequest { path: root.to_string() }).await {
+    match content_stat(ctx, ops::PathRequest { path: root.to_string() }, ctx.local_caller()).await {
         Err(error) if error.code == Code::NotFound => Ok(Remains::Nothing),
         found => found.map(|_| Remains::Part),
     }

@@ -17,6 +17,7 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Block, Cid};
 use ipfs_kit_content::import::{BlockSink, SinkError};
 use ipfs_kit_content::mfs::{BadPath, MfsError, MfsPath, Tree};
+use ipfs_kit_content::profile::DagShape;
 use ipfs_kit_content::read::{BlockSource, SourceError};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::error_code::{Code, Reason};
@@ -153,16 +154,19 @@ impl Snapshot {
         self
     }
 
-    pub(crate) fn tree(&self) -> Result<Tree, Failure> {
-        Tree::open(*self.root.root(), PARAMS).map_err(tree_failure)
+    pub(crate) fn tree(&self, shape: DagShape) -> Result<Tree, Failure> {
+        shape
+            .apply(PARAMS)
+            .map_err(MfsError::from)
+            .and_then(|params| Tree::open(*self.root.root(), params))
+            .map_err(tree_failure)
     }
 }
 
-pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>) -> Workspace {
+pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>, farthest: Tier) -> Workspace {
     let (ipfs, tiers) = (ctx.ipfs.clone(), ctx.tiers.clone());
     let purpose = Purpose::Read(Shared::default());
-    let remote =
-        Blocks { ipfs, sources: Shared::new(sources), tiers, purpose, farthest: Tier::Remote };
+    let remote = Blocks { ipfs, sources: Shared::new(sources), tiers, purpose, farthest };
     let (store, executor) = (ctx.blocks.for_upload(), ctx.executor.clone());
     Workspace {
         store,
@@ -176,11 +180,13 @@ pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>) -> Workspace {
 /// The caller's namespace, with every acknowledged change.
 pub(crate) async fn latest_files(ctx: &Context, caller: Caller) -> Result<Snapshot, Failure> {
     let head = ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await?;
-    snapshot(ctx, head).await
+    let mut snapshot = snapshot(ctx, head).await?;
+    snapshot.workspace.remote.farthest = caller.farthest();
+    Ok(snapshot)
 }
 
 pub(crate) async fn snapshot(ctx: &Context, head: FilesHead) -> Result<Snapshot, Failure> {
-    let workspace = workspace(ctx, head.holders.clone());
+    let workspace = workspace(ctx, head.holders.clone(), Tier::Remote);
     let committed = head.namespace.root().map(|root| root.to_cid());
     let root = match committed {
         Some(root) => ctx.guards.guard(root),

@@ -39,7 +39,7 @@ async fn write_large(
     caller: Caller,
 ) -> Result<FilesChanged, Failure> {
     let snapshot = latest_files(&service.ctx, caller).await?;
-    let (workspace, tree) = (&snapshot.workspace, snapshot.tree()?);
+    let (workspace, tree) = (&snapshot.workspace, snapshot.tree(caller.options.shape)?);
     let begun = workspace.run(tree, move |tree, local| tree.begin_write(&path, options, local));
     let mut writer = begun.await?.1?;
     let (mut piece, mut is_last) = (first, false);

@@ -48,6 +48,7 @@ pub(crate) async fn edit_files(
     let (reply, replied) = oneshot::channel();
     let queued = Queued {
         edit,
+        shape: caller.options.shape,
         credential: files_caller(&service.ctx, caller).credential,
         offer: caller.offer(),
         content,
@@ -169,7 +170,7 @@ async fn apply(
     // From here on, the new root's proof notices a disk that fails.
     let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
     contents.try_for_each(Guard::check).map_err(|error| failure(Code::Store, error.to_string()))?;
-    let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
+    let edits = batch.iter().map(|queued| (Arc::clone(&queued.edit), queued.shape)).collect();
     let mut built = build_root(ctx, &snapshot, edits).await?;
     built.blocks.take_if(|_| batch.iter().any(|queued| queued.content.is_some()));
     Ok((snapshot, built))

@@ -32,7 +32,8 @@ pub(crate) async fn request_of(
             .read(|view| marks::default_to(&mut label.metadata, rows::in_records(view.records())));
     }
     // What is no file and no folder can be kept as well.
-    let stat = content_stat(ctx, PathRequest { path: cid.to_string() }).await.ok();
+    let stat =
+        content_stat(ctx, PathRequest { path: cid.to_string() }, ctx.local_caller()).await.ok();
     // A leaving member cannot be an origin. Its lease delays its removal instead.
     let stays = |node: &_| {
         cluster.view.read(|view| {

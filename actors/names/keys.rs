@@ -35,7 +35,7 @@ pub(crate) fn keystore_failure(error: KeystoreError) -> Failure {
 
 fn unusable(reason: KeyError) -> Failure {
     failure(Code::Usage, format!("the key can't be used: {reason}"))
-        .hint("import an Ed25519 key that `key.export` or Kubo has exported")
+        .hint("import an Ed25519 or RSA key that `key.export` or Kubo has exported")
 }
 
 pub(crate) fn keystore(ctx: &Context) -> Result<&Keystore, Failure> {

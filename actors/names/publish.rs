@@ -99,7 +99,8 @@ impl Handles<ops::NamePublish, Caller> for Names {
         let keystore = keystore(&self.ctx)?;
         let key = keystore.key(request.key.as_deref().unwrap_or(SELF)).map_err(keystore_failure)?;
         let name = key.name();
-        let (of_dht, now_ms) = (dht_record(&self.ctx, name).await, self.ctx.clock.wall_ms());
+        let (of_dht, now_ms) =
+            (dht_record(&self.ctx, name, Default::default()).await, self.ctx.clock.wall_ms());
         // The DHT may have a record that can't be seen now, whose value the republisher would later put back. The time
         // is above any sequence number that was counted up.
         let is_current = of_dht.as_ref().is_ok_and(|found| !found.may_be_stale);
@@ -262,7 +263,7 @@ async fn renew_and_send(
 ) -> Result<Option<(Published, Vec<String>)>, Failure> {
     let Ok(key) = keystore.key(label) else { return Ok(None) };
     let name = key.name();
-    let seen = newest_of(ctx, name, dht_record(ctx, name).await);
+    let seen = newest_of(ctx, name, dht_record(ctx, name, Default::default()).await);
     let renewed = keystore.renew(key, seen, ctx.clock.wall_ms()).await;
     let renewed = renewed.map_err(keystore_failure)?;
     let Some(published) = renewed.and_then(|_| keystore.published(&name)) else {

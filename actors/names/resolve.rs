@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::api::{CallOptions, Failure};
 use ipfs_kit_actors::ports::swarm::NameLookup;
 use ipfs_kit_content::ipns::resolution::{Resolution, dnslink_host, dnslink_of};
 use ipfs_kit_content::ipns::{Name, Record};
@@ -59,14 +59,23 @@ pub(crate) fn split_name(path: &str) -> Result<(Root, &str), Failure> {
 }
 
 /// The best valid record in the DHT. There is none if the network is off.
-pub(crate) async fn dht_record(ctx: &Context, name: Name) -> Result<NameLookup, Failure> {
-    match ctx.outside.swarm() {
-        Some(swarm) => swarm.get_name(name, DHT_WITHIN).await,
+pub(crate) async fn dht_record(
+    ctx: &Context,
+    name: Name,
+    options: CallOptions,
+) -> Result<NameLookup, Failure> {
+    match ctx.outside.swarm().filter(|_| !options.is_offline) {
+        Some(swarm) => swarm.get_name(name, options.dht_timeout.unwrap_or(DHT_WITHIN)).await,
         None => Ok(NameLookup { record: None, may_be_stale: false }),
     }
 }
 
-async fn resolve_name(service: &Names, path: &str, nocache: bool) -> Result<NameResolved, Failure> {
+async fn resolve_name(
+    service: &Names,
+    path: &str,
+    nocache: bool,
+    options: CallOptions,
+) -> Result<NameResolved, Failure> {
     let (root, rest) = split_name(path)?;
     let mut resolution = Resolution::new(ContentPath { root, names: Vec::new() });
     let mut first = None;
@@ -74,7 +83,7 @@ async fn resolve_name(service: &Names, path: &str, nocache: bool) -> Result<Name
         let (next, ttl) = match &resolution.path.root {
             Root::Cid(_) => break,
             Root::Key(name) => {
-                let (record, _) = look_up_name(service, *name, nocache).await?;
+                let (record, _) = look_up_name(service, *name, nocache, options).await?;
                 first.get_or_insert(RecordUsed {
                     name: name.to_string(),
                     sequence: record.sequence,
@@ -86,6 +95,9 @@ async fn resolve_name(service: &Names, path: &str, nocache: bool) -> Result<Name
         resolution.follow(next, ttl).map_err(|error| {
             failure(Code::TooLarge, error.to_string()).hint("the names may form a cycle")
         })?;
+        if options.resolves_one_name {
+            break;
+        }
     }
     let mut segments = vec![resolution.path.root.to_string()];
     segments.extend(resolution.path.names.iter().map(|it| name::text(it)));
@@ -96,7 +108,12 @@ async fn resolve_name(service: &Names, path: &str, nocache: bool) -> Result<Name
 }
 
 /// The newest valid record. The DHT is asked once per TTL, unless this node publishes the name.
-async fn look_up_name(service: &Names, name: Name, nocache: bool) -> Result<Signed, Failure> {
+async fn look_up_name(
+    service: &Names,
+    name: Name,
+    nocache: bool,
+    options: CallOptions,
+) -> Result<Signed, Failure> {
     if name.is_secp256k1() {
         return Err(failure(
             Code::Content,
@@ -118,7 +135,7 @@ async fn look_up_name(service: &Names, name: Name, nocache: bool) -> Result<Sign
     {
         return Ok(known.clone());
     }
-    let found = match dht_record(&service.ctx, name).await {
+    let found = match dht_record(&service.ctx, name, options).await {
         Ok(found) => found.record,
         Err(error) => return known.ok_or(error),
     };
@@ -128,7 +145,9 @@ async fn look_up_name(service: &Names, name: Name, nocache: bool) -> Result<Sign
     let of_dht = newest([found, cached, None], now_ms).map(|(_, encoded)| encoded);
     let best = newest([own, stored, of_dht.clone()], now_ms);
     let best = best.ok_or_else(|| unresolved(&service.ctx, &key))?;
-    let ttl = ttl_of(&best.0, now_ms);
+    // A search that was cut short must not keep others from finding a newer record.
+    let is_short = options.is_offline || options.dht_timeout.is_some_and(|it| it < DHT_WITHIN);
+    let ttl = if is_short { Duration::ZERO } else { ttl_of(&best.0, now_ms) };
     service.name_cache.write(|cache| cache.put(key, of_dht, ttl, Instant::now()));
     Ok(best)
 }
@@ -163,17 +182,22 @@ impl Handles<ops::NameResolve, Caller> for Names {
     async fn handle(
         &self,
         request: NameResolveRequest,
-        _: Caller,
+        caller: Caller,
     ) -> Result<NameResolved, Failure> {
-        resolve_name(self, below_ipns(&request.name).unwrap_or(&request.name), request.nocache)
-            .await
+        resolve_name(
+            self,
+            below_ipns(&request.name).unwrap_or(&request.name),
+            request.nocache,
+            caller.options,
+        )
+        .await
     }
 }
 
 impl Handles<ops::NameLookup, Caller> for Names {
-    async fn handle(&self, request: NameRequest, _: Caller) -> Result<NameInfo, Failure> {
+    async fn handle(&self, request: NameRequest, caller: Caller) -> Result<NameInfo, Failure> {
         let name = name_of(&request.name)?;
-        let (_, encoded) = look_up_name(self, name, false).await?;
+        let (_, encoded) = look_up_name(self, name, false, caller.options).await?;
         name_info(&self.ctx, &name.to_string(), &encoded)
     }
 }

@@ -27,14 +27,14 @@ const PUBLISHED_DIR: &str = "published";
 const MAGIC: [u8; 4] = *b"IKNS";
 const VERSION: u16 = 1;
 const KEYS_MAX: usize = 256;
-const LABEL_LEN_MAX: usize = 64;
+const LABEL_LEN_MAX: usize = 160;
 
 /// Why nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum KeystoreError {
     /// The label could not be a file name.
     #[error(
-        "a key's name has 1 to {LABEL_LEN_MAX} letters, digits, dots, hyphens or underscores, \
+        "a key's name has 1 to {LABEL_LEN_MAX} bytes, no slash or control character, \
          and does not begin with a dot"
     )]
     Label,
@@ -96,7 +96,7 @@ pub struct Keystore {
 fn check_label(label: &str) -> Result<(), KeystoreError> {
     let is_valid = label.len() <= LABEL_LEN_MAX
         && label.starts_with(|first: char| first != '.')
-        && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        && !label.contains(|it: char| it == '/' || it.is_control());
     match label {
         SELF => Err(KeystoreError::Reserved),
         _ if is_valid => Ok(()),
@@ -124,7 +124,8 @@ fn load_keys(disk: &dyn Disk) -> Result<BTreeMap<String, PrivateKey>, FileError>
             disk.remove(&path)?;
         } else if let Some(label) = file.strip_suffix(".key").filter(|it| check_label(it).is_ok()) {
             let bytes = read_bounded(disk, &path, MAX_KEY_LEN_BYTES as u64)?.unwrap_or_default();
-            let corrupt = FileError::Corrupt { path, what: "it is not an Ed25519 private key" };
+            let corrupt =
+                FileError::Corrupt { path, what: "it is not an Ed25519 or RSA private key" };
             keys.insert(label.to_owned(), PrivateKey::decode(&bytes).map_err(|_| corrupt)?);
         }
     }

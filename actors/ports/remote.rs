@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt, join_all, ready};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::pack::Entry;
+use ipfs_kit_core::ops::{ServicePin, ServicePinLsRequest, ServicePinPage};
 use ipfs_kit_core::remote::objects::RemoteObject;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 
@@ -27,6 +28,11 @@ pub trait RemoteClients: Send + Sync {
     /// A client, without any request to the remote. It is cheap to call for each use, and notices changed credentials
     /// within seconds. `Ok(None)`: this node has no credentials for the remote.
     fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Option<Arc<dyn RemoteClient>>>;
+
+    /// Durably stores or deletes a token, which takes precedence over the operator's credentials for this remote.
+    fn store_token<'a>(&'a self, _remote: &'a Remote, _token: Option<String>) -> Reply<'a, ()> {
+        unsupported("store a token")
+    }
 }
 
 /// An object in a listing.
@@ -53,7 +59,10 @@ pub struct Registration {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Registered {
     /// The remote is still fetching the content. Registering again shows how far it is.
-    Pending,
+    Pending {
+        /// The multiaddrs of its peers that do so.
+        delegates: Vec<String>,
+    },
     /// The remote has the content.
     Done {
         /// What [`RemoteClient::unregister`] needs besides the root; at most 256 bytes, and may be empty.
@@ -112,8 +121,28 @@ pub trait RemoteClient: Send + Sync {
         join_all(registrations.into_iter().map(|it| self.register(it))).map(Ok).boxed()
     }
 
-    /// Whether a pinning service reports a root as pinned. It changes nothing.
-    fn is_pinned(&self, _root: Cid) -> Reply<'_, bool> {
+    /// Pins a root at a pinning service for a user. The cluster does not maintain such pins.
+    fn add_pin(&self, _root: Cid, _name: String, _origins: Vec<String>) -> Reply<'_, ServicePin> {
+        unsupported("list roots")
+    }
+
+    /// A page of the users' pins.
+    fn list_pins(&self, _request: ServicePinLsRequest) -> Reply<'_, ServicePinPage> {
+        unsupported("list roots")
+    }
+
+    /// A user's pin. A copy that a cluster maintains is refused.
+    fn show_pin(&self, _id: String) -> Reply<'_, ServicePin> {
+        unsupported("list roots")
+    }
+
+    /// Removes a user's pin, and refuses any other.
+    fn remove_pin(&self, _id: String) -> Reply<'_, ()> {
+        unsupported("list roots")
+    }
+
+    /// Whether a pinning service reports each of at most [`ROOTS_PER_REQUEST`] roots as pinned. It changes nothing.
+    fn are_pinned(&self, _roots: Vec<Cid>) -> Reply<'_, Vec<bool>> {
         unsupported("list roots")
     }
 

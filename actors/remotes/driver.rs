@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::{join_all, join3};
+use futures_util::future::{join_all, join4};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::remote::catalog::SizeClass;
 use ipfs_kit_core::remote::{Remote, upkeep};
@@ -14,6 +14,7 @@ use crate::catalogs::{POLL, Stopped, read_catalog, read_catalogs};
 use crate::files::copy_files;
 use crate::locate::load_stalled_indexes;
 use crate::memory::{Activity, RETRY_FIRST};
+use crate::origins::make_offers;
 use crate::reads::track_reads;
 use crate::release::release_due;
 use crate::upkeep::{follow_up, keep_up};
@@ -28,7 +29,8 @@ impl Service for Remotes {
         let names = || driven_remotes(&self.ctx).into_iter().map(|it| it.name).collect();
         let driving = runner
             .drive_each(&self.added, names, async |name| drive_remote(self, runner, &name).await);
-        join3(driving, track_reads(self, runner), load_stalled_indexes(self)).await;
+        join4(driving, track_reads(self, runner), load_stalled_indexes(self), make_offers(self))
+            .await;
     }
 }
 

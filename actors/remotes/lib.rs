@@ -21,7 +21,7 @@ pub mod reads;
 mod reconcile;
 mod register;
 pub mod release;
-
+mod services;
 mod upkeep;
 mod upload;
 mod verify;

@@ -36,6 +36,11 @@ pub struct Remotes {
     pub(crate) notes_reads: AtomicBool,
     /// The roots that were read since the last report.
     pub(crate) reads: Shared<BTreeSet<Cid>>,
+    /// The roots to announce for pinning services, and their peers to dial.
+    pub(crate) offers: Shared<(BTreeSet<Cid>, BTreeSet<String>)>,
+    pub(crate) offered: Notify,
+    /// Held until the token of a new service is stored.
+    pub(crate) adding_service: Mutex<()>,
 }
 
 impl Remotes {
@@ -50,6 +55,9 @@ impl Remotes {
             stalled: Arc::clone(&stalled),
             notes_reads: AtomicBool::new(false),
             reads: reads.clone(),
+            offers: Shared::default(),
+            offered: Notify::new(),
+            adding_service: Mutex::default(),
         })
     }
 
@@ -152,6 +160,12 @@ impl RemoteMemory {
             let reason = reason.or_else(|| retries.remove(root)?.reason);
             retries.insert(root.clone(), Retry { due, attempts, reason });
         });
+    }
+
+    /// Whether a pin's holders should offer it to the service: at first, and then about every 15 minutes.
+    pub(crate) fn is_offer_due(&self, root: &Cid) -> bool {
+        self.retries
+            .read(|all| all.get(root).is_none_or(|it| it.attempts < 3 || it.attempts % 8 == 0))
     }
 
     pub(crate) fn error(&self) -> Option<RemoteError> {

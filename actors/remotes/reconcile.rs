@@ -181,8 +181,12 @@ async fn adopt_files(
     let consensus = service.ctx.consensus();
     for marker in markers {
         let may_adopt = consensus.state.read(|state| state.may_adopt_files(&marker))
-            && match content_stat(&service.ctx, ops::PathRequest { path: marker.root.to_string() })
-                .await
+            && match content_stat(
+                &service.ctx,
+                ops::PathRequest { path: marker.root.to_string() },
+                service.ctx.local_caller(),
+            )
+            .await
             {
                 Err(error) if error.code == Code::NotFound => {
                     let reason = "the root that it names is missing".to_owned();

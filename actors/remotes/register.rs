@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::{ROOTS_PER_REQUEST, Registered, Registration, RemoteClient};
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::RemoteVerified;
 use ipfs_kit_core::remote::catalog::{CatalogStep, STEP_ITEMS_MAX, StoredCopy};
@@ -20,7 +20,7 @@ use crate::catalogs::{
     PAGE_TIME, Stopped, bad_cursor, commit_step, random_bytes, read_catalog, remote_client,
 };
 use crate::copies::{copy_of, store_copies};
-use crate::origins::{Addresses, origins};
+use crate::origins::Origins;
 use crate::packer::PackedPin;
 
 const REQUESTS_AT_ONCE: usize = 4;
@@ -38,6 +38,12 @@ async fn intend_to_register(ctx: &Context, remote: &Remote, roots: &[Cid]) -> Re
     Ok(())
 }
 
+fn holders(ctx: &Context, root: &Cid) -> Vec<NodeId> {
+    let holders =
+        ctx.consensus().state.read(|it| Some(it.pins().get(root)?.read().pinned_on().collect()));
+    holders.unwrap_or_default()
+}
+
 /// Asks a pinning service to pin roots, or how far it is with them.
 pub(crate) async fn pin_at_service(
     service: &Remotes,
@@ -45,7 +51,7 @@ pub(crate) async fn pin_at_service(
     client: &dyn RemoteClient,
     mut roots: Vec<Cid>,
 ) -> Result<(), Stopped> {
-    let (memory, mut addresses) = (service.of(remote), Addresses::new());
+    let (memory, mut origins) = (service.of(remote), Origins::default());
     // Services limit their requests. New roots come first, and then those that have waited longest.
     memory
         .retries
@@ -53,11 +59,11 @@ pub(crate) async fn pin_at_service(
     for some in roots.chunks(ROOTS_AT_ONCE) {
         let mut requests = Vec::new();
         for root in some {
-            match origins(&service.ctx, root, &mut addresses).await {
+            match origins.of(&service.ctx, root, holders(&service.ctx, root)).await {
                 Ok(origins) => {
                     requests.push(Registration { root: root.to_cid(), origins, shards: Vec::new() })
                 }
-                Err(reason) => memory.retry_later(root, Some(reason)),
+                Err(reason) => memory.retry_later(root, Some(reason.to_owned())),
             }
         }
         let _exclusive = memory.registering.lock().await;
@@ -77,13 +83,16 @@ pub(crate) async fn pin_at_service(
             .map(register)
             .buffered(REQUESTS_AT_ONCE)
             .flatten();
-        let (mut copies, mut failed) = (Vec::new(), Ok(()));
+        let (mut copies, mut waiting, mut failed) = (Vec::new(), Vec::new(), Ok(()));
         while let Some((reply, root)) = replies.next().await {
             match reply {
                 Ok(Registered::Done { handle }) => {
                     copies.push((StoredCopy { root, packs: Vec::new(), handle }, None))
                 }
-                Ok(Registered::Pending) => memory.retry_later(&root, None),
+                Ok(Registered::Pending { delegates }) => {
+                    waiting.extend(memory.is_offer_due(&root).then(|| (root.clone(), delegates)));
+                    memory.retry_later(&root, None);
+                }
                 Err(error) if error.fault == RemoteFault::Refused => {
                     memory.retry_later(&root, Some(error.reason));
                 }
@@ -97,6 +106,7 @@ pub(crate) async fn pin_at_service(
                 }
             }
         }
+        origins.offer(service, waiting).await;
         store_copies(service, remote, copies).await?;
         failed?;
     }
@@ -116,20 +126,32 @@ pub(crate) async fn verify_at_service(
     let (mut page, began) = (RemoteVerified::default(), Instant::now());
     while began.elapsed() < PAGE_TIME {
         let range = (after.as_ref().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let next = read_catalog(&service.ctx, remote, |it| {
-            Some(it.copies().range(range).next()?.0.clone())
+        let is_drawn = |(nth, _): &(usize, Cid)| {
+            (*nth == 0 && after.is_none())
+                || u64::from_le_bytes(random_bytes(&service.ctx)) % 100 < percent
+        };
+        let roots = read_catalog(&service.ctx, remote, |it| {
+            let drawn =
+                it.copies().range(range).map(|it| it.0.clone()).enumerate().filter(is_drawn);
+            Vec::from_iter(drawn.map(|it| it.1).take(ROOTS_PER_REQUEST))
         });
-        let Some(root) = next.flatten() else { return Ok(page) };
-        let is_first = after.replace(root.clone()).is_none();
-        if !is_first && u64::from_le_bytes(random_bytes(&service.ctx)) % 100 >= percent {
-            continue;
-        }
-        page.pins += 1;
-        if !client.is_pinned(root.to_cid()).await.map_err(|it| it.failure(&remote.name))? {
-            renew(service, remote, &*client, root.clone())
-                .await
-                .map_err(|it| it.failure(remote))?;
-            page.missing.push(root);
+        let Some(roots) = roots.filter(|it| !it.is_empty()) else { return Ok(page) };
+        let pinned = match client.are_pinned(roots.iter().map(Cid::to_cid).collect()).await {
+            // The client sends nothing until the service's pause has ended.
+            Err(error) if error.fault == RemoteFault::Throttled && after.is_some() => {
+                tokio::time::sleep_until(began + PAGE_TIME).await;
+                break;
+            }
+            pinned => pinned.map_err(|it| it.failure(&remote.name))?,
+        };
+        for (root, is_pinned) in roots.into_iter().zip(pinned) {
+            (page.pins, after) = (page.pins + 1, Some(root.clone()));
+            if !is_pinned {
+                renew(service, remote, &*client, root.clone())
+                    .await
+                    .map_err(|it| it.failure(remote))?;
+                page.missing.push(root);
+            }
         }
     }
     Ok(RemoteVerified { next: after.map(|root| root.to_string()), ..page })
@@ -178,7 +200,7 @@ pub(crate) async fn register_uploads(
             Ok(Registered::Done { handle }) => {
                 store_copies(service, remote, vec![copy_of(pin, handle)]).await?
             }
-            Ok(Registered::Pending) => memory.retry_later(&pin.root, None),
+            Ok(Registered::Pending { .. }) => memory.retry_later(&pin.root, None),
             Err(error) if error.fault == RemoteFault::Refused => {
                 memory.retry_later(&pin.root, Some(error.reason));
             }

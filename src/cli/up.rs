@@ -44,7 +44,8 @@ pub async fn run(
         flags.push(config::Flag { path: "role", name: "--role", value: role.to_string() });
     }
     flags.extend(globals.api_flag());
-    let mut loaded = config::load(&globals.sources(flags)).map_err(CliError::from)?;
+    let sources = globals.sources(flags);
+    let mut loaded = config::load(&sources).map_err(CliError::from)?;
     log::init(&loaded.settings.log);
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
@@ -59,7 +60,7 @@ pub async fn run(
         let running = tokio::select! {
             biased;
             _ = stop.received() => return Ok(Done::Fully),
-            started = engine::start(&loaded.settings, disk) => started.map_err(|error| engine_error(&error))?,
+            started = engine::start(&loaded.settings, sources.clone(), disk) => started.map_err(|error| engine_error(&error))?,
         };
         announce(&running, output)?;
         manager.ready(&format!("API at {}", addresses(&running)));

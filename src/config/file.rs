@@ -17,7 +17,7 @@ use super::ConfigError;
 /// Names that are looked for in the node's folder.
 pub(super) const NAMES: [&str; 3] = ["config.yaml", "config.yml", "config.json"];
 /// Far more than all keys with long comments.
-const FILE_LEN_BYTES_MAX: u64 = 256 * 1024;
+pub const FILE_LEN_BYTES_MAX: u64 = 256 * 1024;
 /// Deeper than any key; what is deeper still is an attack or an accident.
 const DEPTH_MAX: usize = 16;
 /// Events of the YAML parser: keys, values, starts and ends.
@@ -79,19 +79,23 @@ pub(super) fn read(path: &Path) -> Result<Node, ConfigError> {
     let file = File::open(path).map_err(unreadable)?;
     let mut text = String::new();
     file.take(FILE_LEN_BYTES_MAX + 1).read_to_string(&mut text).map_err(unreadable)?;
+    parse_file(path, &text)
+}
+
+pub(super) fn parse_file(path: &Path, text: &str) -> Result<Node, ConfigError> {
     if text.len() as u64 > FILE_LEN_BYTES_MAX {
         return Err(ConfigError::TooLarge {
             path: path.to_owned(),
             len_bytes_max: FILE_LEN_BYTES_MAX,
         });
     }
-    parse(&text).map_err(|error| {
+    parse(text).map_err(|error| {
         let location = error.location();
         ConfigError::Syntax {
             path: path.to_owned(),
             line: location.map_or(0, |location| location.line()),
             column: location.map_or(0, |location| location.column()),
-            message: ipfs_kit_yaml::message(&error, &text),
+            message: ipfs_kit_yaml::message(&error, text),
         }
     })
 }

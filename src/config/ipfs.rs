@@ -10,7 +10,7 @@ use ipfs_kit_core::quantity::count_or_auto::AUTO;
 use serde::{Deserialize, Serialize};
 
 /// What `auto` means: the defaults of Kubo 0.40.
-const WELL_KNOWN_PEERS: [&str; 7] = [
+pub const WELL_KNOWN_PEERS: [&str; 7] = [
     "/dnsaddr/bootstrap.libp2p.io/p2p/QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN",
     "/dnsaddr/bootstrap.libp2p.io/p2p/QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa",
     "/dnsaddr/bootstrap.libp2p.io/p2p/QmbLHAnMoJPWSCR5Zhtx6BHJX9KiKNN6tpvbUcqanj75Nb",
@@ -19,7 +19,8 @@ const WELL_KNOWN_PEERS: [&str; 7] = [
     "/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ",
     "/ip4/104.131.131.82/udp/4001/quic-v1/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ",
 ];
-const WELL_KNOWN_ROUTERS: [&str; 1] = ["https://delegated-ipfs.dev"];
+/// What `auto` means among the routers.
+pub const WELL_KNOWN_ROUTERS: [&str; 1] = ["https://delegated-ipfs.dev"];
 
 /// This node on the IPFS network. `keys` describes each setting.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

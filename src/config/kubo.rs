@@ -23,4 +23,6 @@ pub struct KuboSettings {
     pub tls_key: PathBuf,
     /// The limit on requests in progress.
     pub requests: usize,
+    /// `NAME=VALUE` for Kubo's `Import` settings.
+    pub import: Vec<String>,
 }

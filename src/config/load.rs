@@ -115,16 +115,26 @@ type Layers = BTreeMap<&'static str, (Value, Origin)>;
 
 /// Merges the layers and checks everything; all problems are reported at once.
 pub fn load(sources: &Sources) -> Result<Loaded, ConfigError> {
+    merge(sources, None)
+}
+
+/// What [`load`] would return if the file had this text.
+pub fn load_edited(sources: &Sources, path: &Path, text: &str) -> Result<Loaded, ConfigError> {
+    merge(sources, Some((path, text)))
+}
+
+fn merge(sources: &Sources, edited: Option<(&Path, &str)>) -> Result<Loaded, ConfigError> {
     let mut problems = Vec::new();
     let mut layers = defaults(sources);
 
     let folder = given_folder(sources);
-    let file = match file_path(sources) {
+    let file = match file_path(sources).or(edited.map(|it| it.0.to_owned())) {
         Some(path) => Some(path),
         None => file::find(folder.as_deref().ok_or(ConfigError::NoHome)?)?,
     };
     if let Some(path) = &file {
-        let root = file::read(path)?;
+        let root =
+            edited.map_or_else(|| file::read(path), |(_, text)| file::parse_file(path, text))?;
         read_file(path, &root, sources, &mut layers, &mut problems);
         if file_path(sources).is_none() {
             refuse_folder_elsewhere(folder.as_deref(), &layers, &mut problems);

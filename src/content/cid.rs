@@ -28,12 +28,23 @@ pub enum Codec {
     DagJson,
     /// A signed or encrypted JOSE object, stored as dag-cbor.
     DagJose,
+    /// CBOR without links.
+    Cbor,
+    /// JSON without links or bytes.
+    Json,
 }
 
 impl Codec {
     /// All of them.
-    pub const ALL: [Self; 5] =
-        [Self::Raw, Self::DagPb, Self::DagCbor, Self::DagJson, Self::DagJose];
+    pub const ALL: [Self; 7] = [
+        Self::Raw,
+        Self::DagPb,
+        Self::DagCbor,
+        Self::DagJson,
+        Self::DagJose,
+        Self::Cbor,
+        Self::Json,
+    ];
 
     /// The multicodec number.
     pub const fn code(self) -> u64 {
@@ -43,6 +54,8 @@ impl Codec {
             Self::DagCbor => 0x71,
             Self::DagJson => 0x0129,
             Self::DagJose => 0x85,
+            Self::Cbor => 0x51,
+            Self::Json => 0x0200,
         }
     }
 
@@ -54,6 +67,8 @@ impl Codec {
             Self::DagCbor => "dag-cbor",
             Self::DagJson => "dag-json",
             Self::DagJose => "dag-jose",
+            Self::Cbor => "cbor",
+            Self::Json => "json",
         }
     }
 
@@ -65,6 +80,8 @@ impl Codec {
             0x71 => Some(Self::DagCbor),
             0x0129 => Some(Self::DagJson),
             0x85 => Some(Self::DagJose),
+            0x51 => Some(Self::Cbor),
+            0x0200 => Some(Self::Json),
             _ => None,
         }
     }
@@ -270,6 +287,16 @@ pub(crate) fn is_inlined(cid: &Cid) -> bool {
 /// The bytes that an identity CID carries itself; `None` for every other CID.
 pub fn identity_data(cid: &Cid) -> Option<Bytes> {
     is_inlined(cid).then(|| Bytes::copy_from_slice(cid.hash().digest()))
+}
+
+/// The block of an empty UnixFS directory.
+pub const EMPTY_DIRECTORY: &[u8] = b"\x0a\x02\x08\x01";
+
+/// That block, if `cid` names it. Clients expect every node to have it, as Kubo does.
+pub fn empty_directory(cid: &Cid) -> Option<Bytes> {
+    let is_candidate = cid.hash().digest().starts_with(b"\x59\x94\x84\x39");
+    (is_candidate && verify(cid, EMPTY_DIRECTORY).is_ok())
+        .then_some(Bytes::from_static(EMPTY_DIRECTORY))
 }
 
 /// Bytes that should be a CID and are none that this node knows. They never become one; whatever stands

@@ -21,11 +21,13 @@ use self::json::Json;
 use self::scan::Scan;
 use self::value::{Build, Form};
 
+mod indent;
 mod jose;
 mod json;
 mod scan;
 #[cfg(test)]
 mod tests;
+mod text;
 mod value;
 
 pub use value::Ipld;
@@ -75,7 +77,25 @@ pub(crate) fn links(codec: Codec, block: &[u8]) -> Result<Vec<Cid>, IpldError> {
     if codec == Codec::DagJose {
         return Ok(decode_jose(block)?.link.into_iter().collect());
     }
-    scan(codec, block).map(|scan| scan.links)
+    scan(codec, block)
+        .or_else(|error| {
+            hex_encoded(codec, block).and_then(|it| scan::dag_cbor(&it).ok()).ok_or(error)
+        })
+        .map(|scan| scan.links)
+}
+
+fn hex_encoded(codec: Codec, block: &[u8]) -> Option<Vec<u8>> {
+    (codec == Codec::DagCbor && check_len(block).is_ok()).then(|| text::hex_encoded(block))?
+}
+
+/// [`decode`] for following paths and showing values. Bytes of a dag-cbor string that are not UTF-8 become U+FFFD.
+///
+/// # Errors
+/// See [`IpldError`].
+pub fn decode_lossy(codec: Codec, block: &[u8]) -> Result<Ipld, IpldError> {
+    let lossy =
+        |hex: Vec<u8>| text::hex_decoded(build(codec, &hex, &scan::dag_cbor(&hex).ok()?).ok()?);
+    decode(codec, block).or_else(|error| hex_encoded(codec, block).and_then(lossy).ok_or(error))
 }
 
 /// What a block means.
@@ -90,22 +110,40 @@ pub fn decode(codec: Codec, block: &[u8]) -> Result<Ipld, IpldError> {
         }
         Codec::DagPb => dag_pb_to_value(block),
         Codec::DagJose => decode_jose(block).map(Jose::into_value),
-        Codec::DagCbor | Codec::DagJson => {
-            let values = scan(codec, block)?.values;
-            if values > MAX_IPLD_VALUES {
-                return Err(IpldError::TooManyValues { values });
-            }
-            match codec {
-                // The scan has seen that nothing follows the value.
-                Codec::DagCbor => Build(Form::Cbor)
-                    .deserialize(&mut serde_ipld_dagcbor::de::Deserializer::from_slice(block))
-                    .map_err(|error| error.to_string()),
-                _ => Build(Form::Json)
-                    .deserialize(&mut serde_json::Deserializer::from_slice(block))
-                    .map_err(|error| error.to_string()),
-            }
-            .map_err(|reason| IpldError::Decode { codec, reason })
+        Codec::DagCbor | Codec::DagJson | Codec::Cbor | Codec::Json => {
+            build(codec, block, &scan(codec, block)?)
         }
+    }
+}
+
+/// The scan has seen that nothing follows the value.
+fn build(codec: Codec, block: &[u8], &Scan { values, .. }: &Scan) -> Result<Ipld, IpldError> {
+    if values > MAX_IPLD_VALUES {
+        return Err(IpldError::TooManyValues { values });
+    }
+    let json = |form| {
+        Build(form)
+            .deserialize(&mut serde_json::Deserializer::from_slice(block))
+            .map_err(|error| error.to_string())
+    };
+    match codec {
+        Codec::DagJson => json(Form::Json),
+        Codec::Json => json(Form::Cbor),
+        _ => Build(Form::Cbor)
+            .deserialize(&mut serde_ipld_dagcbor::de::Deserializer::from_slice(block))
+            .map_err(|error| error.to_string()),
+    }
+    .map_err(|reason| IpldError::Decode { codec, reason })
+}
+
+/// Whether plain CBOR or JSON has a form for a value.
+fn is_plain(codec: Codec, value: &Ipld) -> bool {
+    match value {
+        Ipld::Link(_) => false,
+        Ipld::Bytes(_) => codec == Codec::Cbor,
+        Ipld::List(list) => list.iter().all(|it| is_plain(codec, it)),
+        Ipld::Map(map) => map.values().all(|it| is_plain(codec, it)),
+        _ => true,
     }
 }
 
@@ -119,7 +157,13 @@ pub fn encode(codec: Codec, value: &Ipld) -> Result<Vec<u8>, IpldError> {
         (Codec::Raw, Ipld::Bytes(bytes)) => bytes.clone(),
         (Codec::Raw, _) => return Err(failed("only bytes can be encoded".into())),
         (Codec::DagPb, _) => dag_pb_from_value(value)?,
-        (Codec::DagCbor, _) => {
+        (Codec::Cbor | Codec::Json, _) if !is_plain(codec, value) => {
+            return Err(failed("it has a link, or bytes that JSON cannot hold".into()));
+        }
+        (Codec::Json, _) => serde_json::to_vec(value)
+            .and_then(|it| indent::indented(&it))
+            .map_err(|error| failed(error.to_string()))?,
+        (Codec::DagCbor | Codec::Cbor, _) => {
             serde_ipld_dagcbor::to_vec(value).map_err(|error| failed(error.to_string()))?
         }
         (Codec::DagJose, _) => {
@@ -132,6 +176,21 @@ pub fn encode(codec: Codec, value: &Ipld) -> Result<Vec<u8>, IpldError> {
     };
     check_len(&block)?;
     Ok(block)
+}
+
+/// A block in another codec, or in the canonical form of its own.
+///
+/// # Errors
+/// See [`IpldError`].
+pub fn transcode(from: Codec, block: &[u8], to: Codec) -> Result<Vec<u8>, IpldError> {
+    if [from, to] == [Codec::DagCbor; 2] {
+        // It has one encoding, and its strings need not be UTF-8.
+        return links(from, block).map(|_| block.to_vec());
+    }
+    let encoded = encode(to, &decode(from, block)?)?;
+    // Plain JSON keeps the order of its keys.
+    let is_ordered = matches!((from, to), (Codec::Json | Codec::DagJson, Codec::Json));
+    Ok(is_ordered.then(|| indent::indented(block).ok()).flatten().unwrap_or(encoded))
 }
 
 /// Where a path inside one value ends.
@@ -189,7 +248,11 @@ fn scan(codec: Codec, block: &[u8]) -> Result<Scan, IpldError> {
     check_len(block)?;
     let scanned = match codec {
         Codec::DagCbor | Codec::DagJose => scan::dag_cbor(block),
-        Codec::DagJson => scan::dag_json(block),
+        Codec::Cbor => scan::dag_cbor(block).and_then(|it| {
+            if it.links.is_empty() { Ok(it) } else { Err("it has a link".to_owned()) }
+        }),
+        Codec::DagJson => scan::json(block, Form::Json),
+        Codec::Json => scan::json(block, Form::Cbor),
         Codec::Raw | Codec::DagPb => Err("it has another codec".to_owned()),
     };
     scanned.map_err(|reason| IpldError::Decode { codec, reason })

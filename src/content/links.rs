@@ -7,9 +7,6 @@ use crate::cid::{Cid, Codec, VerifyError, verifiable};
 use crate::dag_pb::{DagPbError, scan_strictly};
 use crate::ipld::IpldError;
 
-/// Codecs whose blocks have no links by definition: plain CBOR and plain JSON.
-const LINKLESS: [u64; 2] = [0x51, 0x0200];
-
 /// Why a DAG can't be followed at a block. Retrying does not help.
 #[derive(Debug, thiserror::Error)]
 pub enum LinksError {
@@ -51,7 +48,7 @@ pub enum LinksError {
 /// [`LinksError::Unverifiable`], [`LinksError::UnsupportedCodec`].
 pub fn check_followable(cid: &Cid) -> Result<(), LinksError> {
     verifiable(cid).map_err(LinksError::Unverifiable)?;
-    if Codec::of(cid).is_some() || LINKLESS.contains(&cid.codec()) {
+    if Codec::of(cid).is_some() {
         return Ok(());
     }
     Err(LinksError::UnsupportedCodec { cid: Box::new(*cid), codec: cid.codec() })
@@ -74,6 +71,6 @@ pub fn links(cid: &Cid, block: &[u8]) -> Result<Vec<Cid>, LinksError> {
             crate::ipld::links(codec, block)
                 .map_err(|source| LinksError::Ipld { cid: Box::new(*cid), source })
         }
-        None => check_followable(cid).map(|()| Vec::new()),
+        Some(Codec::Cbor | Codec::Json) | None => check_followable(cid).map(|()| Vec::new()),
     }
 }

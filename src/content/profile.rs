@@ -282,6 +282,35 @@ impl ImportParams {
     }
 }
 
+/// How wide files are, and when directories are sharded; `None` keeps the profile's value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct DagShape {
+    /// The most links of a file's inner node.
+    pub file_links: Option<u32>,
+    /// A larger directory is sharded.
+    pub directory_bytes: Option<u32>,
+    /// How that size is computed.
+    pub directory_size: Option<DirectorySize>,
+    /// The width of new shards.
+    pub fanout: Option<u32>,
+}
+
+impl DagShape {
+    /// `params` with these values.
+    ///
+    /// # Errors
+    /// As [`ImportParams::validate`].
+    pub fn apply(self, mut params: ImportParams) -> Result<ImportParams, BadParam> {
+        params.max_links_per_node =
+            self.file_links.map_or(params.max_links_per_node, |it| it as usize);
+        params.directory_limit_bytes =
+            self.directory_bytes.map_or(params.directory_limit_bytes, |it| it as usize);
+        params.directory_size = self.directory_size.unwrap_or(params.directory_size);
+        params.hamt_fanout = self.fanout.map_or(params.hamt_fanout, u64::from);
+        params.validate().map(|()| params)
+    }
+}
+
 /// The options of Kubo's `add` that change a profile's CIDs; `None` keeps the profile's value.
 ///
 /// Wrapping needs no option: add the file or directory to a `TreeBuilder` under its name.

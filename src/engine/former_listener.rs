@@ -3,9 +3,6 @@
 //! Those directories are the ones without `metrics.token`. The first start creates that file, so the decision is
 //! recorded before, in the file `api.upgrade`.
 
-use std::error::Error;
-use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -16,7 +13,7 @@ use ipfs_kit_store::files::{read_bounded, write_atomic};
 use ipfs_kit_store::folder::Folder;
 
 use super::error::{EngineError, file_error, folder_error};
-use super::files::{CONFIG_BYTES_MAX, DiskMaker, open_disk};
+use super::files::{DiskMaker, open_disk};
 use super::secrets;
 
 /// The default of `api.listen` in the first release.
@@ -56,7 +53,11 @@ pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
     if is_unset {
         loaded.settings.api.listen = ADDRESS.parse().ok();
         let why = "the default of the release that created this data directory";
-        if let Err(reason) = add_to_config(loaded, &*disk) {
+        let add = |_: &Path, old: String| {
+            Ok(config::with_setting(&old, "api", "listen", &ADDRESS.into())
+                .ok_or("its api section is not in block style")?)
+        };
+        if let Err(reason) = crate::config_file::rewrite(loaded, &*disk, add) {
             tracing::warn!(
                 "using api.listen: {ADDRESS}, {why}; add it to the configuration, or set it to \"\" to use the socket only (the file was not changed: {reason})"
             );
@@ -73,34 +74,6 @@ pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
 /// Whether `address` is the kept listener. The operator did not ask for it, so a busy port must not stop the node.
 pub fn is_kept(folder: &Path, address: &ApiAddress) -> Result<bool, EngineError> {
     Ok(address.to_string() == ADDRESS && exists(folder, STATE_FILE)?)
-}
-
-/// Fails if the file is not the node's to change, or can't be edited without losing comments.
-fn add_to_config(loaded: &Loaded, disk: &dyn Disk) -> Result<(), Box<dyn Error>> {
-    let folder = &loaded.settings.folder;
-    let path = loaded.file.clone().unwrap_or_else(|| folder.join(config::FILE_NAME));
-    let name = path.file_name().and_then(|name| name.to_str());
-    let name =
-        name.filter(|_| path.parent() == Some(folder)).ok_or("it is outside the data directory")?;
-    let before = loaded.file.as_ref().map(std::fs::symlink_metadata).transpose()?;
-    let is_own = |file: &Metadata| {
-        file.is_file()
-            && file.uid() == rustix::process::geteuid().as_raw()
-            && !file.permissions().readonly()
-    };
-    if !before.as_ref().is_none_or(is_own) {
-        return Err("it is a link, read-only, or another user's".into());
-    }
-    let old = String::from_utf8(read_bounded(disk, name, CONFIG_BYTES_MAX)?.unwrap_or_default())?;
-    let new = config::with_setting(&old, "api", "listen", ADDRESS)
-        .ok_or("its api section is not in block style")?;
-    write_atomic(disk, name, new.as_bytes())?;
-    if let Some(before) = before {
-        // The new file is private. If it stays so, the node can still read it.
-        let _ = std::os::unix::fs::chown(&path, None, Some(before.gid()))
-            .and_then(|()| std::fs::set_permissions(&path, before.permissions()));
-    }
-    Ok(())
 }
 
 fn write(disk: &dyn Disk, name: &str, bytes: &[u8]) -> Result<(), EngineError> {

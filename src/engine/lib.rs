@@ -33,6 +33,7 @@ use ipfs_kit_store::folder::Folder;
 use tokio_util::sync::CancellationToken;
 
 mod addresses;
+mod config_file;
 mod entering;
 mod error;
 mod exposure;
@@ -59,9 +60,10 @@ pub use error::EngineError;
 pub use files::{DiskMaker, IPFS_KEY_FILE, real_disk};
 
 use addresses::{check_listen, net_config};
+use config_file::ConfigFile;
 use error::{RecoverError, folder_error};
 use native_api::NativeApi;
-use optional_apis::OptionalApi;
+use optional_apis::{Context, OptionalApi};
 use settings::{node_settings, role_of, spec_of};
 use swarm::Swarm;
 
@@ -138,15 +140,15 @@ impl Running {
 }
 
 /// Starts the node of a folder; must run within a `LocalSet`, on a runtime with worker threads.
-pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, EngineError> {
+pub async fn start(
+    settings: &Settings,
+    sources: ipfs_kit_config::Sources,
+    disk: DiskMaker,
+) -> Result<Running, EngineError> {
     let folder = &settings.folder;
-    // Before anything is written there.
-    secrets::refuse_exposed_place(folder)?;
     let syncs = Arc::new(Syncs::default());
-    let disk: Arc<dyn Disk> =
-        Arc::new(TimedDisk::new(files::open_disk(folder, disk)?, Arc::clone(&syncs)));
-    let lock = Folder::open(Arc::clone(&disk)).map_err(|source| folder_error(folder, source))?;
-    secrets::refuse_exposed(folder)?;
+    let lock = lock_folder(folder, disk, &syncs)?;
+    let disk = Arc::clone(lock.disk());
     let keypair = files::read_key(&folder.join(files::KEY_FILE))?;
     let key = PeerKey(keypair.peer_key().into());
     leftovers::remove(folder);
@@ -155,8 +157,9 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
     let native = Rc::new(NativeApi::listen(settings, Arc::clone(&tokens)).await?);
-    let shutdown = CancellationToken::new();
-    let (mut interfaces, gateway) = interfaces(settings, &native, tokens, &shutdown).await?;
+    let (shutdown, file) = (CancellationToken::new(), ConfigFile { sources, disk: disk.clone() });
+    let context = Context { tokens, shutdown: shutdown.clone(), file };
+    let (mut interfaces, gateway) = interfaces(settings, &native, context).await?;
     let outside = outside(settings, &disk, &mut interfaces).await?;
 
     let mut membership = journal::load_membership(&*disk)?;
@@ -189,12 +192,13 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let role = role_of(settings, membership.as_ref());
     let told = node_settings(settings, key, role, membership, incarnation);
     let machine = Arc::new(SystemMachine::new(Arc::clone(&disk), syncs, is_volatile(settings)));
+    let clients = Clients::new(settings.credentials_file(), disk.clone(), runtime.clone());
     let world = World {
         network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
         clock: Arc::new(SystemClock),
         announce: settings.ipfs.announced(),
         webhooks: webhooks(settings)?,
-        remote_clients: Arc::new(Clients::new(settings.credentials_file(), runtime.clone())),
+        remote_clients: Arc::new(clients),
         naming: naming::open(settings, &disk, executor.clone())?,
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,
@@ -212,14 +216,26 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     Ok(Running { node, native, addrs, admission, entering, gateway, shutdown, lock })
 }
 
+fn lock_folder(
+    folder: &std::path::Path,
+    disk: DiskMaker,
+    syncs: &Arc<Syncs>,
+) -> Result<Folder, EngineError> {
+    // Before anything is written there.
+    secrets::refuse_exposed_place(folder)?;
+    let disk = Arc::new(TimedDisk::new(files::open_disk(folder, disk)?, Arc::clone(syncs)));
+    let lock = Folder::open(disk).map_err(|source| folder_error(folder, source))?;
+    secrets::refuse_exposed(folder)?;
+    Ok(lock)
+}
+
 /// The children that serve HTTP, in the order in which they start, and the gateway's URL.
 async fn interfaces(
     settings: &Settings,
     native: &Rc<NativeApi>,
-    tokens: Arc<Tokens>,
-    shutdown: &CancellationToken,
+    context: Context,
 ) -> Result<(Vec<node::Interface>, Option<String>), EngineError> {
-    let apis = optional_apis::bind(settings, &tokens, shutdown).await?;
+    let apis = optional_apis::bind(settings, context).await?;
     let url = apis.iter().find_map(OptionalApi::gateway_url);
     let native = Rc::clone(native).interface(apis.iter().map(|api| api.meter.clone()).collect());
     Ok((apis.into_iter().map(OptionalApi::interface).chain([native]).collect(), url))

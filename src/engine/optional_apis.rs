@@ -9,9 +9,8 @@ use ipfs_kit_actors::api::Node;
 use ipfs_kit_actors::node::Interface;
 use ipfs_kit_config::Settings;
 use ipfs_kit_http::limits::Limiter;
-use ipfs_kit_http::{Exposure, ListenerMeter, Tokens};
+use ipfs_kit_http::{Exposure, ListenerMeter};
 use ipfs_kit_supervision::{ChildSpec, Fault, TaskCtx};
-use tokio_util::sync::CancellationToken;
 
 use super::error::{EngineError, file_error};
 use super::listener::{Config, Listener, remove_address};
@@ -19,7 +18,8 @@ use super::own_runtime::OwnRuntime;
 
 mod table;
 
-use table::{APIS, Context, GATEWAY, Spec};
+pub(super) use table::Context;
+use table::{APIS, GATEWAY, Spec};
 
 /// How long responses may go on when the node stops.
 const DRAIN: Duration = Duration::from_secs(2);
@@ -36,15 +36,13 @@ pub(super) struct OptionalApi {
 /// Checks the settings of each enabled API, and binds its address.
 pub(super) async fn bind(
     settings: &Settings,
-    tokens: &Arc<Tokens>,
-    shutdown: &CancellationToken,
+    context: Context,
 ) -> Result<Vec<OptionalApi>, EngineError> {
     let mut apis = Vec::new();
     for (name, address_file, describe) in APIS {
         let address_file = settings.folder.join(address_file);
         remove_address(&address_file);
-        let context = Context { tokens: Arc::clone(tokens), shutdown: shutdown.clone() };
-        let Some(spec) = describe(settings, context)? else { continue };
+        let Some(spec) = describe(settings, context.clone())? else { continue };
         let runtime = OwnRuntime::start(name)?;
         let config = Config {
             name,

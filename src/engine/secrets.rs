@@ -109,7 +109,11 @@ pub fn exposed(folder: &Path) -> Result<Option<(PathBuf, Exposure)>, EngineError
     let owner = fs::metadata(folder).map_err(|error| file_error(folder.to_owned(), error))?.uid();
     let trusted = [0, owner, rustix::process::geteuid().as_raw()];
     // The keystore reports a directory that can't be read.
-    let keys = fs::read_dir(folder.join(KEYS_DIR)).into_iter().flatten().flatten();
+    let keys = [KEYS_DIR, ipfs_kit_remote::TOKENS_DIR]
+        .into_iter()
+        .flat_map(|it| fs::read_dir(folder.join(it)))
+        .flatten()
+        .flatten();
     for path in SECRET_FILES.iter().map(|name| folder.join(name)).chain(keys.map(|key| key.path()))
     {
         let metadata = match fs::metadata(&path) {

@@ -23,6 +23,8 @@ use super::own_runtime::OwnRuntime;
 mod config;
 mod stored;
 
+pub(crate) use config::check;
+
 /// How often the known peers are saved, besides at a stop.
 const SAVE_PEERS_EVERY: Duration = Duration::from_secs(600);
 const SAVE_PEERS_WITHIN: Duration = Duration::from_secs(2);

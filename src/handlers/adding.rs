@@ -9,20 +9,23 @@ use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportErro
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::content::ipfs::{Import, Imported};
-use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, grace_deadline, lease_import};
+use ipfs_kit_actors::content::leases::{
+    Flight, LeaseVerdict, grace_deadline, lease_import, lease_unpinned,
+};
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::ParsedCid;
 use ipfs_kit_core::ops::{
     self, CidRequest, Line, PinAddRequest, PinInfo, PinStatusKind, PinWaitRequest,
     PinsStatusRequest,
 };
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::state::check_texts;
-use ipfs_kit_store::blocks::LeaseId;
+use ipfs_kit_store::blocks::{BlockStore, LeaseError, LeaseId};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -57,13 +60,13 @@ pub async fn add(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Added, Failure> {
-    let (imported, flight) = import(ctx, source, &options, &events).await?;
+    let (imported, flight) = import(ctx, source, &options, &events, caller).await?;
     if options.only_hash {
         return Ok(added(&imported, &Kept::default()));
     }
     if options.pin == Some(false) {
         // `store.gc` ends the grace period, but must not break a caller that pins or links the root next.
-        lease(ctx, &imported.root).await?;
+        lease_with(ctx, &imported.root, lease_unpinned).await?;
         return Ok(added(&imported, &Kept::default()));
     }
     keep_imported(ctx, &imported, flight, &options, &events, caller).await
@@ -75,9 +78,15 @@ pub(crate) async fn import(
     source: Box<dyn ImportSource>,
     options: &AddOptions,
     events: &mpsc::Sender<AddEvent>,
+    caller: Caller,
 ) -> Result<(Imported, Flight), Failure> {
     check_unpinned(options)?;
-    let (plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
+    let (mut plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
+    plan.params = caller
+        .options
+        .shape
+        .apply(plan.params)
+        .map_err(|it| failure(Code::Usage, it.to_string()))?;
     ctx.holders
         .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
     if !options.only_hash && options.pin != Some(false) {
@@ -329,8 +338,16 @@ pub(crate) fn grace_ends_ms(ctx: &Context) -> Option<u64> {
 }
 
 pub(crate) async fn lease(ctx: &Context, root: &Cid) -> Result<LeaseId, Failure> {
+    lease_with(ctx, root, lease_import).await
+}
+
+async fn lease_with(
+    ctx: &Context,
+    root: &Cid,
+    take: fn(&BlockStore, &ParsedCid) -> Result<LeaseId, LeaseError>,
+) -> Result<LeaseId, Failure> {
     let (blocks, root) = (ctx.blocks.clone(), root.to_cid());
-    let job = move || lease_import(&blocks, &root);
+    let job = move || take(&blocks, &root);
     let leased = work(&*ctx.executor, WorkLane::Files, job).await;
     let stopping = |_| failure(Code::Busy, "the node is stopping".into());
     leased.map_err(stopping)?.map_err(|error| lease_failure(&error))

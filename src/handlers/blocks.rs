@@ -40,9 +40,9 @@ const VERIFY_ROOTS: usize = 4096;
 const PAGE_BLOCKS: usize = 4096;
 
 /// A block's bytes; see `api::Node::block`.
-pub async fn block(ctx: &Context, cid: Cid) -> Result<Bytes, Failure> {
+pub async fn block(ctx: &Context, cid: Cid, caller: Caller) -> Result<Bytes, Failure> {
     let link = cid.to_cid();
-    let blocks = blocks_of(ctx, cid).await;
+    let blocks = blocks_of(ctx, cid, caller).await;
     let found = blocks.find(vec![link]).await.map_err(|error| read_failure(&error))?;
     let found = found.into_iter().find(|(found, _)| *found == link);
     found.map(|(_, bytes)| bytes).ok_or_else(|| {
@@ -153,10 +153,10 @@ impl Handles<ops::BlockRm, Caller> for Context {
 }
 
 impl Handles<ops::BlockStat, Caller> for Context {
-    async fn handle(&self, request: CidRequest, _: Caller) -> Result<BlockInfo, Failure> {
+    async fn handle(&self, request: CidRequest, caller: Caller) -> Result<BlockInfo, Failure> {
         let size_bytes = match self.blocks.size(request.cid.to_cid()) {
             Some(size_bytes) => size_bytes,
-            None => block(self, request.cid.clone()).await?.len() as u64,
+            None => block(self, request.cid.clone(), caller).await?.len() as u64,
         };
         Ok(BlockInfo { cid: request.cid, size_bytes })
     }

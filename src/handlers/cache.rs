@@ -67,7 +67,10 @@ impl Handles<ops::CacheWarm, Caller> for Context {
         let broken = |error| walk_failure(&error);
         let root = request.cid.to_cid();
         let mut walk = DagWalk::new([root], LEAVES).map_err(broken)?;
-        let blocks = Blocks { purpose: Purpose::Warm, ..blocks_of(self, request.cid).await };
+        let blocks = Blocks {
+            purpose: Purpose::Warm,
+            ..blocks_of(self, request.cid, self.local_caller()).await
+        };
         let mut placing = Placing::new(request.to.unwrap_or(LocalTier::Disk));
         let mut dag = unstored_blocks(self, blocks, root);
         while !walk.is_done() {

@@ -1,7 +1,8 @@
 //! For whom an operation runs.
 
-use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::api::{CallOptions, Failure};
 use ipfs_kit_core::access::{Credential, Principal, Scope};
+use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::command::RequestId;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{NodeId, TokenId};
@@ -21,6 +22,8 @@ pub struct Caller {
     pub credential: Option<Credential>,
     /// What the credential allowed when it was last verified.
     pub principal: Principal,
+    /// The defaults for another member's user.
+    pub options: CallOptions,
 }
 
 impl Caller {
@@ -41,6 +44,11 @@ impl Caller {
         Err(failure(Code::NotPermitted, message).hint(
             "use a token that has this scope; an administrator creates one with `api.token.create`",
         ))
+    }
+
+    /// The last tier that its reads ask.
+    pub fn farthest(self) -> Tier {
+        if self.options.is_offline { Tier::Members } else { Tier::Remote }
     }
 
     /// Without a request ID, for a command that may be repeated.

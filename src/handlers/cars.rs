@@ -78,7 +78,10 @@ pub async fn import_car(
     let distinct: BTreeSet<Cid> = taken.roots.iter().cloned().collect();
     // The roots may link to stored blocks that the CAR does not have.
     let _guards = Vec::from_iter(distinct.iter().map(|root| ctx.guards.guard(root.to_cid())));
-    let wishes = wishes(ctx, distinct, &options).await?;
+    let wishes = wishes(ctx, distinct, &options, caller).await?;
+    if wishes.is_empty() {
+        return Ok(imported);
+    }
     let roots: Vec<Cid> = wishes.iter().map(|wish| wish.cid.clone()).collect();
     let kept = ctx
         .holders
@@ -100,6 +103,7 @@ async fn wishes(
     ctx: &Context,
     roots: BTreeSet<Cid>,
     options: &CarOptions,
+    caller: Caller,
 ) -> Result<Vec<PinAddRequest>, Failure> {
     if roots.len() > ROOTS_MAX {
         let message = format!("the CAR has {} roots, more than {ROOTS_MAX}", roots.len());
@@ -109,6 +113,9 @@ async fn wishes(
     let mut wishes = Vec::new();
     for cid in roots {
         if let Look::Absent(absent) = inspect_dag(ctx, &cid).await? {
+            if caller.options.skips_incomplete_roots {
+                continue;
+            }
             let message = format!("{absent}, a block below the root {cid}, is missing");
             return Err(failure(Code::Incomplete, message).hint(format!(
                 "nothing was pinned; import a complete CAR, or {}",
@@ -133,8 +140,12 @@ async fn wishes(
 }
 
 /// Gives out a DAG; see `api::Node::export_car`.
-pub async fn export_car(ctx: &Context, root: Cid) -> BoxStream<'static, Result<Bytes, Failure>> {
-    let blocks = blocks_of(ctx, root.clone()).await;
+pub async fn export_car(
+    ctx: &Context,
+    root: Cid,
+    caller: Caller,
+) -> BoxStream<'static, Result<Bytes, Failure>> {
+    let blocks = blocks_of(ctx, root.clone(), caller).await;
     match Export::new(root.to_cid(), blocks) {
         Err(failure) => stream::iter([Err(failure)]).boxed(),
         Ok(export) => stream::unfold(Some(export), |export| async move {

@@ -24,7 +24,6 @@ use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
 use ipfs_kit_content::read::{Cursor, Extent, Lookahead, ReadError, Resolved, Resolver, Step};
-use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::guess::{Folder, Part, Read};
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::{Cid, NodeId, ParsedCid};
@@ -56,8 +55,9 @@ pub async fn list_directory(
     ctx: &Context,
     path: &str,
     names_only: bool,
+    caller: Caller,
 ) -> Result<BoxStream<'static, Result<ContentInfo, Failure>>, Failure> {
-    let listing = listing(ctx, path, names_only).await?;
+    let listing = listing(ctx, path, names_only, caller).await?;
     let batches = stream::unfold(Some(listing), |listing| async move {
         let mut listing = listing?;
         match listing.next(usize::MAX).await {
@@ -69,25 +69,39 @@ pub async fn list_directory(
     Ok(batches.flat_map(stream::iter).boxed())
 }
 
-async fn listing(ctx: &Context, path: &str, names_only: bool) -> Result<Listing, Failure> {
-    let (blocks, resolved) = resolve_path(ctx, path).await?;
+async fn listing(
+    ctx: &Context,
+    path: &str,
+    names_only: bool,
+    caller: Caller,
+) -> Result<Listing, Failure> {
+    let (blocks, resolved) = resolve_path(ctx, path, caller).await?;
     let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
     let listing = Listing::new(&resolved, blocks, here, executor);
     Ok(if names_only { listing.names_only() } else { listing })
 }
 
-pub async fn content_stat(ctx: &Context, request: PathRequest) -> Result<ContentInfo, Failure> {
-    let (_, resolved) = resolve_path(ctx, &request.path).await?;
+pub async fn content_stat(
+    ctx: &Context,
+    request: PathRequest,
+    caller: Caller,
+) -> Result<ContentInfo, Failure> {
+    let (_, resolved) = resolve_path(ctx, &request.path, caller).await?;
     Ok(info("", &resolved))
 }
 
 /// Opens a file for reading.
-pub async fn open_file(ctx: &Context, path: &str, range: ByteRange) -> Result<OpenFile, Failure> {
-    let immutable = immutable_path(ctx, path).await?;
+pub async fn open_file(
+    ctx: &Context,
+    path: &str,
+    range: ByteRange,
+    caller: Caller,
+) -> Result<OpenFile, Failure> {
+    let immutable = immutable_path(ctx, path, caller).await?;
     let (root, rest) = split_path(&immutable)?;
     let (begun, figures) = (Instant::now(), Shared::default());
     let purpose = Purpose::Read(figures.clone());
-    let blocks = Blocks { purpose, ..blocks_of(ctx, root.clone()).await };
+    let blocks = Blocks { purpose, ..blocks_of(ctx, root.clone(), caller).await };
     let (resolved, last) = match follow_cached(&ctx.blocks, &blocks, root.to_cid(), rest) {
         Some(found) => found,
         None => follow(&blocks, &root, rest).await?,
@@ -123,8 +137,9 @@ pub async fn open_file(ctx: &Context, path: &str, range: ByteRange) -> Result<Op
 pub async fn walk_tree(
     ctx: &Context,
     path: &str,
+    caller: Caller,
 ) -> Result<BoxStream<'static, Result<Walked, Failure>>, Failure> {
-    let (blocks, resolved) = resolve_path(ctx, path).await?;
+    let (blocks, resolved) = resolve_path(ctx, path, caller).await?;
     let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
     Ok(Walking::new(resolved, Extent::Entries, here, blocks, executor).entries())
 }
@@ -135,22 +150,26 @@ pub(crate) async fn walk_names(
     ctx: &Context,
     path: &str,
 ) -> Result<BoxStream<'static, Result<Walked, Failure>>, Failure> {
-    let (blocks, resolved) = resolve_path(ctx, path).await?;
+    let (blocks, resolved) = resolve_path(ctx, path, ctx.local_caller()).await?;
     let blocks = Blocks { purpose: Purpose::Warm, ..blocks };
     let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
     Ok(Walking::new(resolved, Extent::EntryNodes, here, blocks, executor).entries())
 }
 
-async fn resolve_path(ctx: &Context, path: &str) -> Result<(Blocks, Resolved), Failure> {
-    let path = immutable_path(ctx, path).await?;
+async fn resolve_path(
+    ctx: &Context,
+    path: &str,
+    caller: Caller,
+) -> Result<(Blocks, Resolved), Failure> {
+    let path = immutable_path(ctx, path, caller).await?;
     let (root, rest) = split_path(&path)?;
-    let blocks = blocks_of(ctx, root.clone()).await;
+    let blocks = blocks_of(ctx, root.clone(), caller).await;
     let resolved = follow(&blocks, &root, rest).await?.0;
     Ok((blocks, resolved))
 }
 
 /// Where the blocks below a root come from.
-pub(crate) async fn blocks_of(ctx: &Context, root: Cid) -> Blocks {
+pub(crate) async fn blocks_of(ctx: &Context, root: Cid, caller: Caller) -> Blocks {
     ctx.note_read(&root.to_cid());
     let here = ctx.blocks.has(root.to_cid());
     let sources = if here { Shared::default() } else { sources(ctx, root).await };
@@ -160,7 +179,7 @@ pub(crate) async fn blocks_of(ctx: &Context, root: Cid) -> Blocks {
         sources,
         tiers,
         purpose: Purpose::Read(Shared::default()),
-        farthest: Tier::Remote,
+        farthest: caller.farthest(),
     }
 }
 
@@ -198,16 +217,16 @@ async fn holders(ctx: &Context, root: Cid) -> Vec<NodeId> {
 }
 
 impl Handles<ops::ContentStat, Caller> for Context {
-    async fn handle(&self, request: PathRequest, _: Caller) -> Result<ContentInfo, Failure> {
-        content_stat(self, request).await
+    async fn handle(&self, request: PathRequest, caller: Caller) -> Result<ContentInfo, Failure> {
+        content_stat(self, request, caller).await
     }
 }
 
 impl Handles<ops::ContentLs, Caller> for Context {
-    async fn handle(&self, request: LsRequest, _: Caller) -> Result<LsPage, Failure> {
+    async fn handle(&self, request: LsRequest, caller: Caller) -> Result<LsPage, Failure> {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
         let skip = request.skip.unwrap_or(0);
-        let mut listing = listing(self, &request.path, request.names_only).await?;
+        let mut listing = listing(self, &request.path, request.names_only, caller).await?;
         // What breaks among the skipped ones breaks the page: it must not pass for the last.
         let broken = |error| read_failure(&error);
         listing.pass_over(skip).await.map_err(broken)?;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::api::{CallOptions, Failure};
 use ipfs_kit_actors::cluster::coordination::{
     ReadBarrier, Submit, SubmitError, no_quorum, no_quorum_now, refusal_failure,
 };
@@ -334,6 +334,7 @@ impl Context {
             is_elsewhere: false,
             credential: None,
             principal: Principal::Operator,
+            options: CallOptions::default(),
         }
     }
 

@@ -30,9 +30,14 @@ use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
 /// The value at a path; see `api::Node::value`.
-pub async fn value(ctx: &Context, path: &str, codec: &str) -> Result<Bytes, Failure> {
+pub async fn value(
+    ctx: &Context,
+    path: &str,
+    codec: &str,
+    caller: Caller,
+) -> Result<Bytes, Failure> {
     let codec = codec_by_name(codec)?;
-    let path = immutable_path(ctx, path).await?;
+    let path = immutable_path(ctx, path, caller).await?;
     let (root, rest) = split_path(&path)?;
     let names: Vec<String> =
         rest.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
@@ -40,9 +45,8 @@ pub async fn value(ctx: &Context, path: &str, codec: &str) -> Result<Bytes, Fail
         let error = ReadError::PathTooDeep { depth: names.len() };
         return Err(read_failure(&Error::Content(error)));
     }
-    let blocks = blocks_of(ctx, root.clone()).await;
-    let value = find_value(&blocks, root.to_cid(), &names).await?;
-    ipld::encode(codec, &value).map(Bytes::from).map_err(|error| ipld_failure(&error))
+    let blocks = blocks_of(ctx, root.clone(), caller).await;
+    find_value(&blocks, root.to_cid(), &names, codec).await
 }
 
 /// Stores a block; see `api::Node::put`.
@@ -62,11 +66,9 @@ pub async fn put(
     }
     let block = match &options.input_codec {
         None => data,
-        Some(input) => {
-            let value = ipld::decode(codec_by_name(input)?, &data);
-            let value = value.map_err(|error| ipld_failure(&error))?;
-            ipld::encode(codec, &value).map_err(|error| ipld_failure(&error))?.into()
-        }
+        Some(input) => ipld::transcode(codec_by_name(input)?, &data, codec)
+            .map_err(|error| ipld_failure(&error))?
+            .into(),
     };
     let cid = hashed_cid(codec, hash, &block);
     // A block that is not of its codec could neither be read nor copied.
@@ -110,9 +112,10 @@ pub async fn put(
 }
 
 impl Handles<ops::DagStat, Caller> for Context {
-    async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
+    async fn handle(&self, request: CidRequest, caller: Caller) -> Result<DagFigures, Failure> {
         let root = request.cid.to_cid();
-        let mut dag = unstored_blocks(self, blocks_of(self, request.cid.clone()).await, root);
+        let mut dag =
+            unstored_blocks(self, blocks_of(self, request.cid.clone(), caller).await, root);
         let mut walk =
             DagWalk::new([root], LeafMemory::First(0)).map_err(|error| walk_failure(&error))?;
         let (mut visited, mut count, mut size_bytes) = (new_visited(&self.blocks), 0, 0);
@@ -143,7 +146,12 @@ impl Handles<ops::DagStat, Caller> for Context {
     }
 }
 
-async fn find_value(blocks: &Blocks, root: cid::Cid, names: &[String]) -> Result<Ipld, Failure> {
+async fn find_value(
+    blocks: &Blocks,
+    root: cid::Cid,
+    names: &[String],
+    output: Codec,
+) -> Result<Bytes, Failure> {
     let (mut cid, mut names) = (root, names);
     let mut followed_links = 0;
     loop {
@@ -157,11 +165,25 @@ async fn find_value(blocks: &Blocks, root: cid::Cid, names: &[String]) -> Result
             (cid, names) = (entry.cid, rest);
             continue;
         }
-        let value = decode(blocks, cid).await?;
+        let (codec, block) = read(blocks, cid).await?;
+        let value = ipld::decode_lossy(codec, &block).map_err(|error| ipld_failure(&error))?;
         let link = match ipld::follow(&value, names) {
             // A path that ends at a link means what it links to; the root itself is no such path.
             Found::Value(Ipld::Link(link)) if !names.is_empty() => (*link, names.len()),
-            Found::Value(found) => return Ok(found.clone()),
+            Found::Value(_) if names.is_empty() && codec == output => {
+                return ipld::transcode(codec, &block, output)
+                    .map(Bytes::from)
+                    .map_err(|error| ipld_failure(&error));
+            }
+            Found::Value(found) => {
+                if !matches!(output, Codec::DagJson | Codec::Json | Codec::Raw) {
+                    // Only JSON may replace bytes that are not UTF-8.
+                    ipld::decode(codec, &block).map_err(|error| ipld_failure(&error))?;
+                }
+                return ipld::encode(output, found)
+                    .map(Bytes::from)
+                    .map_err(|error| ipld_failure(&error));
+            }
             Found::Link { cid, followed } => (cid, followed),
             Found::Nothing { followed } => return Err(nothing(cid, &names[..followed].join("/"))),
         };
@@ -175,7 +197,7 @@ async fn find_value(blocks: &Blocks, root: cid::Cid, names: &[String]) -> Result
     }
 }
 
-async fn decode(blocks: &Blocks, cid: cid::Cid) -> Result<Ipld, Failure> {
+async fn read(blocks: &Blocks, cid: cid::Cid) -> Result<(Codec, Bytes), Failure> {
     let Some(codec) = Codec::of(&cid) else {
         let message = format!("unknown codec 0x{:x} in {cid}", cid.codec());
         return Err(failure(Code::Codec, message).hint(KNOWN_CODECS));
@@ -183,8 +205,7 @@ async fn decode(blocks: &Blocks, cid: cid::Cid) -> Result<Ipld, Failure> {
     let found = blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
     let found = found.into_iter().find(|(found, _)| *found == cid);
     let absent = || read_failure(&Error::Find(FindError::not_here(cid)));
-    let (_, block) = found.ok_or_else(absent)?;
-    ipld::decode(codec, &block).map_err(|error| ipld_failure(&error))
+    Ok((codec, found.ok_or_else(absent)?.1))
 }
 
 fn wrong_codec(message: &str) -> Failure {
@@ -192,7 +213,8 @@ fn wrong_codec(message: &str) -> Failure {
         .hint("specify the data's actual codec; raw accepts any data")
 }
 
-const KNOWN_CODECS: &str = "supported codecs are raw, dag-pb, dag-cbor, dag-json and dag-jose";
+const KNOWN_CODECS: &str =
+    "supported codecs are raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor and json";
 
 fn nothing(cid: cid::Cid, path: &str) -> Failure {
     failure(Code::NotFound, format!("there is no {path} in {cid}"))

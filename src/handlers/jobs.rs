@@ -168,7 +168,7 @@ async fn store_result(
 ) -> Result<Cid, Failure> {
     let (item, mut options) = (work.lease.item, claimed(work, "result"));
     unwatched(|events| async move {
-        let (imported, flight) = import(ctx, output, &options, &events).await?;
+        let (imported, flight) = import(ctx, output, &options, &events, ctx.local_caller()).await?;
         if work.spec.last_item().is_none_or(|last| last == item.number) {
             options = result_claim(ctx, work, &imported.root).await?;
         }

@@ -7,7 +7,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, NameResolveRequest};
 
-use crate::{Context, failure};
+use crate::{Caller, Context, failure};
 
 /// The root of a path, and the names below it.
 pub fn split_path(path: &str) -> Result<(Cid, &str), Failure> {
@@ -28,10 +28,11 @@ pub fn below_ipns(path: &str) -> Option<&str> {
 pub(crate) async fn immutable_path<'a>(
     ctx: &Context,
     path: &'a str,
+    caller: Caller,
 ) -> Result<Cow<'a, str>, Failure> {
     if below_ipns(path).is_none() {
         return Ok(Cow::Borrowed(path));
     }
     let request = NameResolveRequest { name: path.to_owned(), nocache: false };
-    Ok(Cow::Owned(ctx.ask::<ops::NameResolve>(request).await?.path))
+    Ok(Cow::Owned(ctx.ask_for::<ops::NameResolve>(request, caller).await?.path))
 }

@@ -22,13 +22,13 @@ use crate::paths::{immutable_path, split_path};
 use crate::{Caller, Context, failure};
 
 /// The CID that a path leads to. A root need not be UnixFS, and is not read.
-pub async fn resolve_cid(ctx: &Context, path: &str) -> Result<Cid, Failure> {
-    let path = immutable_path(ctx, path).await?.to_string();
+pub async fn resolve_cid(ctx: &Context, path: &str, caller: Caller) -> Result<Cid, Failure> {
+    let path = immutable_path(ctx, path, caller).await?.to_string();
     let (root, rest) = split_path(&path)?;
     if rest.trim_matches('/').is_empty() {
         return Ok(root);
     }
-    let info = content_stat(ctx, PathRequest { path: path.clone() }).await?;
+    let info = content_stat(ctx, PathRequest { path: path.clone() }, caller).await?;
     info.cid.ok_or_else(|| failure(Code::Content, format!("{path} has an invalid CID")))
 }
 
@@ -114,15 +114,15 @@ impl Opens<ops::Refs, Io, Caller> for Context {
     async fn open(
         self: Arc<Self>,
         options: RefsOptions,
-        _: Caller,
+        caller: Caller,
     ) -> Result<Items<BlockRef>, Failure> {
-        let root = resolve_cid(&self, &options.path).await?;
+        let root = resolve_cid(&self, &options.path, caller).await?;
         let depth_max = if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 };
         let extent =
             if depth_max == u32::MAX { Extent::Nodes } else { Extent::Selected(Scope::Block) };
         let refs = Refs {
             dag: DagReader::new(
-                blocks_of(&self, root.clone()).await,
+                blocks_of(&self, root.clone(), caller).await,
                 Lookahead::new(root.to_cid(), extent).distinct(options.unique),
             ),
             depth_max,

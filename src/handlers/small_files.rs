@@ -89,7 +89,7 @@ pub(crate) async fn read_small(
     path: &str,
     max: usize,
 ) -> Result<(Cid, Bytes), Failure> {
-    let file = open_file(ctx, path, ByteRange::default()).await?;
+    let file = open_file(ctx, path, ByteRange::default(), ctx.local_caller()).await?;
     if file.size_bytes > max as u64 {
         return Err(failure(Code::TooLarge, format!("{path} has more than {max} bytes")));
     }

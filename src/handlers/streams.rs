@@ -31,15 +31,15 @@ impl Opens<ops::Cat, Io, Caller> for Context {
     async fn open(
         self: Arc<Self>,
         (path, range): Input<ops::Cat>,
-        _: Caller,
+        caller: Caller,
     ) -> Result<OpenFile, Failure> {
-        open_file(&self, &path, range).await
+        open_file(&self, &path, range, caller).await
     }
 }
 
 impl Opens<ops::Get, Io, Caller> for Context {
-    async fn open(self: Arc<Self>, path: String, _: Caller) -> Result<Items<Walked>, Failure> {
-        walk_tree(&self, &path).await
+    async fn open(self: Arc<Self>, path: String, caller: Caller) -> Result<Items<Walked>, Failure> {
+        walk_tree(&self, &path, caller).await
     }
 }
 
@@ -47,15 +47,15 @@ impl Opens<ops::ContentLs, Io, Caller> for Context {
     async fn open(
         self: Arc<Self>,
         (path, names_only): Input<ops::ContentLs>,
-        _: Caller,
+        caller: Caller,
     ) -> Result<Items<ContentInfo>, Failure> {
-        list_directory(&self, &path, names_only).await
+        list_directory(&self, &path, names_only, caller).await
     }
 }
 
 impl Opens<ops::BlockGet, Io, Caller> for Context {
-    async fn open(self: Arc<Self>, cid: Cid, _: Caller) -> Result<Bytes, Failure> {
-        block(&self, cid).await
+    async fn open(self: Arc<Self>, cid: Cid, caller: Caller) -> Result<Bytes, Failure> {
+        block(&self, cid, caller).await
     }
 }
 
@@ -84,9 +84,9 @@ impl Opens<ops::DagGet, Io, Caller> for Context {
     async fn open(
         self: Arc<Self>,
         (path, codec): Input<ops::DagGet>,
-        _: Caller,
+        caller: Caller,
     ) -> Result<Bytes, Failure> {
-        value(&self, &path, &codec).await
+        value(&self, &path, &codec, caller).await
     }
 }
 
@@ -97,8 +97,8 @@ impl Opens<ops::ClusterBackup, Io, Caller> for Context {
 }
 
 impl Opens<ops::DagExport, Io, Caller> for Context {
-    async fn open(self: Arc<Self>, root: Cid, _: Caller) -> Result<Items<Bytes>, Failure> {
-        Ok(export_car(&self, root).await)
+    async fn open(self: Arc<Self>, root: Cid, caller: Caller) -> Result<Items<Bytes>, Failure> {
+        Ok(export_car(&self, root, caller).await)
     }
 }
 

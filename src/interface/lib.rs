@@ -22,11 +22,13 @@ pub use ipfs_kit_model::proto::OperationFailure as Failure;
 use crate::shared::Shared;
 
 pub mod causes;
+mod options;
 mod reader;
 pub mod shared;
 mod shortcuts;
 mod streams;
 
+pub use options::CallOptions;
 pub use reader::{CHUNK_BYTES, Reach, ReadAhead, Reader, scratch_failure};
 pub use streams::{Input, Io, Items, open};
 
@@ -57,6 +59,9 @@ pub trait Node: Send + Sync {
     /// # Errors
     /// `E_UNAUTHORISED` if the token is unknown, revoked or expired.
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure>;
+
+    /// A handle for the same caller, with other options.
+    fn with_options(self: Arc<Self>, options: CallOptions) -> Arc<dyn Node>;
 
     /// Reads blocks like `block.get`, without the cost of an operation for each. Keep it: it has a cache of its own.
     fn reader(&self) -> Result<Arc<dyn Reader>, Failure> {

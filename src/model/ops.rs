@@ -56,6 +56,7 @@ mod remotes;
 mod roles;
 mod route;
 mod schema;
+mod services;
 mod settings;
 mod status;
 mod swarm;
@@ -158,6 +159,10 @@ pub use remotes::{
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
 pub use route::{Erased, Route, StreamRoute, ToRoute, undeclared};
 pub use schema::Schemas;
+pub use services::{
+    RemoteOfferRequest, ServiceAddRequest, ServicePin, ServicePinAddRequest, ServicePinLsRequest,
+    ServicePinPage, ServicePinRequest, ServicePinStatus,
+};
 pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,
     ConfigValue, DEFAULT, RoleDecision, RoleHistory, RolePlan,

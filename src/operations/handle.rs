@@ -60,6 +60,10 @@ impl api::Node for Handle {
         Ok(node(Arc::clone(&self.operations), caller))
     }
 
+    fn with_options(self: Arc<Self>, options: api::CallOptions) -> Arc<dyn api::Node> {
+        node(Arc::clone(&self.operations), Caller { options, ..self.caller })
+    }
+
     fn reader(&self) -> Result<Arc<dyn api::Reader>, Failure> {
         Ok(Arc::new(NodeReader::new(Arc::clone(&self.operations.ctx))))
     }

@@ -109,7 +109,8 @@ unary! {
     monitor, direct: Actors ClusterOverview Metrics OverviewOfMaster OverviewReadings PinSummarize Status;
     names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow;
     names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm;
-    remotes, direct: RemoteLocate RemoteLs RemoteOrigins RemoteRange RemoteStatus;
+    remotes, direct: RemoteLocate RemoteLs RemoteOffer RemoteOrigins RemoteRange RemoteStatus
+        ServiceAdd ServiceLs ServicePinAdd ServicePinLs ServicePinRm ServicePinShow ServiceRm;
     remotes, queued: PinArchive PinRestore RemoteAdd RemoteBackup RemoteCheck RemoteForget RemoteProbe
         RemoteReads RemoteReconcile RemoteRm RemoteSet RemoteSuspect RemoteVerify;
     users, direct: ApiTokenLs AuditLs UserLs;

@@ -11,8 +11,11 @@ use ipfs_kit_actors::ports::remote::{
     ListedObject, Registered, Registration, RemoteClient, RemoteClients, Reply,
 };
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::ops::{ServicePin, ServicePinLsRequest, ServicePinPage};
 use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::{Remote, RemoteError, RemoteKind};
+use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind};
+use ipfs_kit_store::disk::{Disk, DiskError, create_dir_durable, join};
+use ipfs_kit_store::files::{read_bounded, write_atomic};
 use tokio::runtime::Handle;
 use tokio::task::JoinError;
 use tokio::time::Instant;
@@ -24,6 +27,8 @@ use crate::pinning::Pinning;
 use crate::s3::{self, S3};
 use crate::storacha::Storacha;
 
+/// In the data directory. Files are named by prefix, so a later remote with the same name is never sent an old token.
+pub const TOKENS_DIR: &str = "remotes.tokens";
 /// How long credentials are used before they are read again.
 const RELOAD_AFTER: Duration = Duration::from_secs(2);
 /// How long an unused client is kept; its remote may have been removed.
@@ -37,6 +42,7 @@ pub struct Clients(Arc<Cache>);
 
 struct Cache {
     credentials_file: PathBuf,
+    disk: Arc<dyn Disk>,
     runtime: Handle,
     /// By the remote's name.
     entries: Mutex<BTreeMap<String, Entry>>,
@@ -62,9 +68,9 @@ struct Inputs {
 
 impl Clients {
     /// Nothing is read before the first use. `runtime` needs its I/O and time drivers.
-    pub fn new(credentials_file: PathBuf, runtime: Handle) -> Self {
+    pub fn new(credentials_file: PathBuf, disk: Arc<dyn Disk>, runtime: Handle) -> Self {
         let (entries, loading) = (Mutex::default(), Mutex::default());
-        Self(Arc::new(Cache { credentials_file, runtime, entries, loading }))
+        Self(Arc::new(Cache { credentials_file, disk, runtime, entries, loading }))
     }
 }
 
@@ -78,9 +84,33 @@ impl RemoteClients for Clients {
             self.0.runtime.spawn_blocking(move || cache.load(remote)).await.map_err(aborted)?
         })
     }
+
+    fn store_token<'a>(&'a self, remote: &'a Remote, token: Option<String>) -> Reply<'a, ()> {
+        let (cache, remote) = (Arc::clone(&self.0), remote.clone());
+        let store =
+            move || cache.store_token(&remote, token).map_err(|it| token_error("written", &it));
+        Box::pin(async move { self.0.runtime.spawn_blocking(store).await.map_err(aborted)? })
+    }
+}
+
+fn token_error(verb: &str, error: &dyn std::fmt::Display) -> RemoteError {
+    RemoteError::new(RemoteFault::Credentials, format!("the token cannot be {verb}: {error}"))
 }
 
 impl Cache {
+    fn store_token(&self, remote: &Remote, token: Option<String>) -> Result<(), DiskError> {
+        let (_loading, path) = (lock(&self.loading), join(TOKENS_DIR, &remote.prefix));
+        lock(&self.entries).remove(&remote.name);
+        if let Some(token) = token {
+            create_dir_durable(&*self.disk, TOKENS_DIR)?;
+            return write_atomic(&*self.disk, &path, token.as_bytes());
+        }
+        match self.disk.remove(&path) {
+            Err(error) if error.is_not_found() => Ok(()),
+            removed => removed.and_then(|()| self.disk.sync_dir(TOKENS_DIR)),
+        }
+    }
+
     fn fresh(&self, remote: &Remote) -> Option<Opened> {
         let entries = lock(&self.entries);
         let entry = entries.get(&remote.name)?;
@@ -95,7 +125,15 @@ impl Cache {
             return Ok(client);
         }
         let name = remote.name.clone();
-        let credentials = Credentials::load(&self.credentials_file, &name)?;
+        let mut credentials = Credentials::load(&self.credentials_file, &name)?;
+        let stored = read_bounded(
+            &*self.disk,
+            &join(TOKENS_DIR, &remote.prefix),
+            crate::ini::FILE_BYTES_MAX,
+        );
+        if let Some(token) = stored.map_err(|it| token_error("read", &it))? {
+            credentials.set("token", String::from_utf8_lossy(&token).trim());
+        }
         let delegation_modified = credentials
             .get("delegation_file")
             .and_then(|path| std::fs::metadata(path).ok()?.modified().ok());
@@ -203,9 +241,29 @@ impl RemoteClient for Spawned {
         self.run(async move { client.register_all(registrations).await })
     }
 
-    fn is_pinned(&self, root: Cid) -> Reply<'_, bool> {
+    fn add_pin(&self, root: Cid, name: String, origins: Vec<String>) -> Reply<'_, ServicePin> {
         let client = Arc::clone(&self.client);
-        self.run(async move { client.is_pinned(root).await })
+        self.run(async move { client.add_pin(root, name, origins).await })
+    }
+
+    fn list_pins(&self, request: ServicePinLsRequest) -> Reply<'_, ServicePinPage> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.list_pins(request).await })
+    }
+
+    fn show_pin(&self, id: String) -> Reply<'_, ServicePin> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.show_pin(id).await })
+    }
+
+    fn remove_pin(&self, id: String) -> Reply<'_, ()> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.remove_pin(id).await })
+    }
+
+    fn are_pinned(&self, roots: Vec<Cid>) -> Reply<'_, Vec<bool>> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.are_pinned(roots).await })
     }
 
     fn unregister<'a>(&'a self, root: Cid, handle: &'a str) -> Reply<'a, ()> {

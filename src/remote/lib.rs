@@ -14,4 +14,4 @@ mod pinning;
 pub mod s3;
 mod storacha;
 
-pub use clients::Clients;
+pub use clients::{Clients, TOKENS_DIR};

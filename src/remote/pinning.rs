@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{FutureExt, TryFutureExt};
 use ipfs_kit_actors::ports::remote::{Registered, Registration, RemoteClient, Reply};
 use ipfs_kit_content::cid::{Cid, Codec, Multihash};
+use ipfs_kit_core::ops::{ServicePin, ServicePinLsRequest, ServicePinPage};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 
 use crate::credentials::Credentials;
@@ -18,7 +19,7 @@ mod service;
 #[cfg(test)]
 mod tests;
 
-use objects::{Meta, NewPin, PinStatus, Status};
+use objects::{Meta, NewPin, PinResults, PinStatus, Status};
 use service::Service;
 
 /// The specification's limit for one request.
@@ -46,6 +47,7 @@ struct Found {
     failure: Option<String>,
     /// Whether a new request would overwrite another user's pin.
     is_taken: bool,
+    delegates: Vec<String>,
 }
 
 impl Found {
@@ -53,6 +55,7 @@ impl Found {
         if request.status == Status::Failed {
             self.failure = request.info.as_ref().and_then(|info| info.status_details.clone());
         }
+        self.delegates = request.delegates();
         self.own.insert(request.requestid.clone(), request.status);
     }
 
@@ -83,10 +86,9 @@ impl Pinning {
             Vec::from_iter(BTreeSet::from_iter(roots.iter().copied().map(versions))).join(",");
         let mut before = None::<String>;
         for _ in 0..PAGES_MAX {
-            let page = self.service.list(&cids, &self.name, before.as_deref()).await?;
+            let page = self.service.list(&cids, &self.name, &[], None, before.as_deref()).await?;
+            before = next_cursor(&page, before.as_deref())?;
             let results = page.results.unwrap_or_default();
-            let is_last = results.len() as u64 >= page.count;
-            let oldest = results.last().map(|request| request.created.clone());
             for (found, &root) in found.iter_mut().zip(roots) {
                 for request in &results {
                     if self.owns(request, root) {
@@ -97,15 +99,9 @@ impl Pinning {
                     }
                 }
             }
-            // Some services count the matches of earlier pages too, and end with an empty one.
-            if is_last || (oldest.is_none() && before.is_some()) {
+            if before.is_none() {
                 return Ok(found);
             }
-            if oldest == before {
-                let reason = "the service counts more pins than its pages list";
-                return Err(RemoteError::new(RemoteFault::Endpoint, reason));
-            }
-            before = oldest;
         }
         let reason = format!("the service's listing has more than {PAGES_MAX} pages");
         Err(RemoteError::new(RemoteFault::Endpoint, reason))
@@ -113,19 +109,37 @@ impl Pinning {
 
     fn owns(&self, request: &PinStatus, root: Cid) -> bool {
         let pin = &request.pin;
-        let is_same = |cid: Cid| cid.codec() == root.codec() && cid.hash() == root.hash();
         let requested = pin.meta.as_ref().and_then(|meta| meta.root.as_deref());
         pin.name.as_deref() == Some(self.name.as_str())
-            && parse_cid(&pin.cid).is_some_and(is_same)
+            && is_same(&pin.cid, root)
             && requested.is_none_or(|requested| requested == root.to_string())
     }
 
-    async fn add(&self, root: Cid, mut origins: Vec<String>) -> Result<PinStatus, RemoteError> {
+    /// With the name of a user's pin, or else as the cluster's copy.
+    async fn add(
+        &self,
+        root: Cid,
+        name: Option<&str>,
+        mut origins: Vec<String>,
+    ) -> Result<PinStatus, RemoteError> {
         let mut seen = BTreeSet::new();
         origins.retain(|origin| seen.insert(origin.clone()));
         origins.truncate(ORIGINS_MAX);
-        let meta = Meta { root: Some(root.to_string()) };
-        self.service.add(&NewPin { cid: root.to_string(), name: &self.name, origins, meta }).await
+        let meta = name.is_none().then(|| Meta { root: Some(root.to_string()) });
+        self.service
+            .add(&NewPin { cid: root.to_string(), name: name.unwrap_or(&self.name), origins, meta })
+            .await
+    }
+
+    /// Refuses a copy that this cluster or another relies on.
+    fn of_user(&self, request: PinStatus) -> Result<ServicePin, RemoteError> {
+        let (delegates, PinStatus { requestid: id, status, pin, .. }) =
+            (request.delegates(), request);
+        let name = pin.name.unwrap_or_default();
+        if name == self.name || pin.meta.is_some_and(|it| it.root.is_some()) {
+            return Err(maintained());
+        }
+        Ok(ServicePin { id, cid: pin.cid, name, status, delegates })
     }
 
     async fn remove_all(&self, found: Found) -> Result<(), RemoteError> {
@@ -145,7 +159,7 @@ impl Pinning {
             if found.is_taken {
                 return Err(taken(&root.to_string(), &self.name));
             }
-            found.insert(&self.add(root, origins).await?);
+            found.insert(&self.add(root, None, origins).await?);
         }
         for (id, status) in &found.own {
             if *status == Status::Failed {
@@ -156,7 +170,7 @@ impl Pinning {
             // No handle: at ipfs-cluster, the same ID may later be another user's.
             Ok(Registered::Done { handle: String::new() })
         } else if found.has(Status::Queued) || found.has(Status::Pinning) {
-            Ok(Registered::Pending)
+            Ok(Registered::Pending { delegates: found.delegates })
         } else if found.has(Status::Failed) {
             let details = found.failure.as_deref().unwrap_or("it gives no reason");
             let reason = format!("the service could not pin {root}: {details}");
@@ -171,7 +185,7 @@ impl Pinning {
     async fn probe(&self) -> Result<(), RemoteError> {
         let root = probe_cid();
         let mut found = self.find(root).await?;
-        found.insert(&self.add(root, Vec::new()).await?);
+        found.insert(&self.add(root, None, Vec::new()).await?);
         self.remove_all(found).await
     }
 }
@@ -206,13 +220,87 @@ impl RemoteClient for Pinning {
         })
     }
 
-    fn is_pinned(&self, root: Cid) -> Reply<'_, bool> {
-        async move { Ok(self.find(root).await?.has(Status::Pinned)) }.boxed()
+    fn add_pin(&self, root: Cid, name: String, origins: Vec<String>) -> Reply<'_, ServicePin> {
+        Box::pin(async move {
+            // Where the CID is the ID, a new request would replace the cluster's.
+            if name == self.name
+                || self.find(root).await?.own.keys().any(|id| parse_cid(id) == Some(root))
+            {
+                return Err(maintained());
+            }
+            self.of_user(self.add(root, Some(&name), origins).await?)
+        })
+    }
+
+    fn list_pins(&self, request: ServicePinLsRequest) -> Reply<'_, ServicePinPage> {
+        Box::pin(async move {
+            let ServicePinLsRequest { cids, name, statuses, limit, after, .. } = request;
+            let (listed, name) = (
+                Vec::from_iter(cids.iter().map(ToString::to_string)).join(","),
+                name.unwrap_or_default(),
+            );
+            let page =
+                self.service.list(&listed, &name, &statuses, limit, after.as_deref()).await?;
+            let next = next_cursor(&page, after.as_deref())?;
+            // Services ignore filters, and the caller may remove what is listed.
+            let matches = |pin: &ServicePin| {
+                (name.is_empty() || pin.name == name)
+                    && (statuses.is_empty() || statuses.contains(&pin.status))
+                    && (cids.is_empty() || cids.iter().any(|cid| is_same(&pin.cid, cid.to_cid())))
+            };
+            let items =
+                page.results.into_iter().flatten().flat_map(|it| self.of_user(it)).filter(matches);
+            Ok(ServicePinPage { items: items.collect(), count: page.count, next })
+        })
+    }
+
+    fn show_pin(&self, id: String) -> Reply<'_, ServicePin> {
+        let gone =
+            || RemoteError::new(RemoteFault::Refused, "the service no longer has the request");
+        async move { self.of_user(self.service.get(&id).await?.ok_or_else(gone)?) }.boxed()
+    }
+
+    fn remove_pin(&self, id: String) -> Reply<'_, ()> {
+        Box::pin(async move {
+            self.service.get(&id).await?.map(|it| self.of_user(it)).transpose()?;
+            self.service.remove(&id).await
+        })
+    }
+
+    fn are_pinned(&self, roots: Vec<Cid>) -> Reply<'_, Vec<bool>> {
+        async move { Ok(self.find_all(&roots).await?.iter().map(|it| it.has(Status::Pinned)).collect()) }.boxed()
     }
 
     fn unregister<'a>(&'a self, root: Cid, _handle: &'a str) -> Reply<'a, ()> {
         async move { self.remove_all(self.find(root).await?).await }.boxed()
     }
+}
+
+/// `None` after the last page.
+fn next_cursor(page: &PinResults, before: Option<&str>) -> Result<Option<String>, RemoteError> {
+    let results = page.results.as_deref().unwrap_or_default();
+    let oldest = results.last().map(|request| request.created.as_str());
+    // Some services count the matches of earlier pages too, and end with an empty one.
+    if results.len() as u64 >= page.count || (oldest.is_none() && before.is_some()) {
+        return Ok(None);
+    }
+    if oldest == before {
+        let reason = "the service counts more pins than its pages list";
+        return Err(RemoteError::new(RemoteFault::Endpoint, reason));
+    }
+    Ok(oldest.map(str::to_owned))
+}
+
+/// Whether a text is this CID in either version.
+fn is_same(text: &str, root: Cid) -> bool {
+    parse_cid(text).is_some_and(|cid| cid.codec() == root.codec() && cid.hash() == root.hash())
+}
+
+fn maintained() -> RemoteError {
+    RemoteError::new(
+        RemoteFault::Refused,
+        "a cluster maintains this pin as a remote copy; change its claim instead",
+    )
 }
 
 /// The other pin is not adopted, because we would later remove it.

@@ -12,11 +12,12 @@ NOT_DRAWN = {
         api.token.ls audit.ls bitswap.wantlist cache.ls cluster.config.history cluster.describe cluster.raft.log
         cluster.rebalance.plan cluster.token.ls deny.ls index.stats index.verify key.export key.ls name.ls node.forecast
         node.moving pin.follows pubsub.ls pubsub.peers pubsub.sub remote.ls remote.status role.advise store.ls
-        store.verify swarm.peers swarm.ping user.ls deny.local.ls name.local.ls
+        store.verify swarm.peers swarm.ping user.ls deny.local.ls name.local.ls service.ls service.pin.ls
+        service.pin.show
     """,
     "it changes no claim, replica or pack": """
         alerts.silence cluster.token.revoke key.import key.rename key.rm name.rm pubsub.pub remote.check routing.provide
-        swarm.connect swarm.disconnect name.local.rm alerts.test
+        swarm.connect swarm.disconnect name.local.rm alerts.test service.pin.add service.pin.rm
     """,
     "it sets defaults and limits for later requests": """
         cluster.config.set cluster.config.rollback cluster.limits.set user.quota

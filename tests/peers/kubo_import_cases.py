@@ -160,7 +160,8 @@ def losses_are_listed(network):
     for name in ["kept", "gone"]:
         kubo.run("files", "write", "--create", "--parents", f"/dir/{name}", stdin=f"the {name} file".encode())
     kubo.run("files", "write", "--create", "/taken", stdin=b"from Kubo")
-    kubo.run("key", "gen", "--type=rsa", "--size=2048", "old")
+    kubo.run("key", "gen", "--type=rsa", "--size=2560", "old")
+    rsa = kubo.text("key", "gen", "--type=rsa", "usual size")
     kept = kubo.text("files", "stat", "--hash", "/dir/kept")
     block = block_file(kubo, b"a corrupt block")
     block.write_bytes(block.read_bytes().replace(b"corrupt", b"damaged"))
@@ -174,7 +175,7 @@ def losses_are_listed(network):
     assert (own_pins(own), files_cid(own, "/")) == (set(), root)
     assert lost(import_kubo(own, kubo.directory, status=LEFT_OUT)) == expected
     assert own_pins(own) == {(good, "", False)}
-    assert files_cid(own, "/dir/kept") == kept
+    assert files_cid(own, "/dir/kept") == kept and rsa in own.text("key", "ls")
 
 
 def identity_on_request(network):

@@ -25,7 +25,7 @@ FILES = {"hello": b"hello\n", "tree/a": b"a", "tree/sub/b": b"b", "value.json": 
 KEY = f"-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEI{'A' * 43}\n-----END PRIVATE KEY-----\n"
 ABSENT = "QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o"
 ENDLESS = ("first", "log")
-STOPS = ("stop", "shutdown", "core.shutdown")
+NEEDS_ADMIN = re.compile(r"stop|.*shutdown|config\.(set|profile).*|pin\.remote\.service\.(add|rm)")
 
 
 def checked(rpc, *request, **options):
@@ -98,7 +98,7 @@ class Side:
 
     def call(self, mode, method, source):
         """Returns {"value": ...}, {"failure": text} or {"timeout": True}, with variables for node-specific values."""
-        if method in STOPS and isinstance(self.rpc.node, OwnPeer):
+        if is_admin := NEEDS_ADMIN.fullmatch(method) and isinstance(self.rpc.node, OwnPeer):
             self.connect({"Authorization": f"Bearer {self.rpc.node.token()}"})
         with ThreadPoolExecutor(1) as pool:
             pending = pool.submit(self.script.call, "call", method, source, mode in ENDLESS)
@@ -107,6 +107,8 @@ class Side:
                 self.rpc.post("pubsub/pub", TOPIC, data=b"message")
                 self.rpc.post("log/level", "all", "debug")
         outcome = pending.result()
+        if is_admin and not method.endswith(("stop", "shutdown")):
+            self.connect({})
         if mode in ENDLESS:
             self.rpc.post("log/level", "all", "error")
         if mode == "saved" and "value" in outcome:

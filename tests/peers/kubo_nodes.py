@@ -14,9 +14,12 @@ EMPTY_DIRECTORY = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn"
 class Rpc:
     """The RPC API of a running node."""
 
-    def __init__(self, node, port):
-        self.node, self.port = node, port
+    def __init__(self, node, port, headers=()):
+        self.node, self.port, self.headers = node, port, dict(headers)
         self.multiaddr = f"/ip4/127.0.0.1/tcp/{port}"
+
+    def with_token(self, token):
+        return Rpc(self.node, self.port, {"Authorization": f"Bearer {token}"})
 
     def post(self, command, *arguments, data=None, **options):
         """Returns the status and the body. `data` is sent as the command's file."""
@@ -31,7 +34,7 @@ class Rpc:
         with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)) as connection:
             # A server that refuses an upload responds and closes without reading the rest.
             with suppress(BrokenPipeError, ConnectionResetError):
-                connection.request("POST", f"/api/v0/{command}?{urlencode(pairs)}", body, headers)
+                connection.request("POST", f"/api/v0/{command}?{urlencode(pairs)}", body, headers | self.headers)
             response = connection.getresponse()
             return response.status, response.read()
 
@@ -52,7 +55,7 @@ def kubo_rpc(kubo):
 def own_rpc(network):
     own = network.keep(OwnPeer(network.options.program, network.path()))
     own.environment["IPFS_KIT_KUBO_LISTEN"] = "127.0.0.1:0"
-    return Rpc(own, own.up().port_of("kubo"))
+    return Rpc(own, own.up(bootstrap=None).port_of("kubo"))
 
 
 def on_both(network, work):

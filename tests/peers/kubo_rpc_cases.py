@@ -14,6 +14,7 @@ from pathlib import Path
 from harness.nodes import TIMEOUT_SECONDS
 from harness.runner import parser_of, run
 from kubo_nodes import on_both
+from kubo_rpc_features import CASES
 
 INVOCATIONS_MIN = 150
 LINE = re.compile(r"(?:(?P<name>[A-Z_0-9]+) = )?(?P<mode>same|sorted|fields|runs|fails|saves) +(?P<rest>.*)")
@@ -54,6 +55,8 @@ def write_inputs(directory):
         "chunk": generator.randbytes(262_144),
         "large": generator.randbytes(1_500_000),
         "value.json": b'{"a":1,"b":{"c":[true,null,"text"]}}',
+        "unsorted.json": rb'{"b":1,"a":[1,{"x":[]},[2,3],{}],"s":"<\u00e9\n\/\u2028[","f":1.50,"g":1e3}',
+        "label.cbor": bytes.fromhex("a2616162ff416162d82a4700015500026869"),
         "tree/a.txt": b"a\n",
         "tree/.hidden": b"hidden\n",
         "tree/with space & 100%.txt": b"escaped\n",
@@ -175,4 +178,4 @@ def every_option_of_kubo_is_declared(network):
 
 
 if __name__ == "__main__":
-    sys.exit(run(parser_of("kubo_rpc.sh", "--kubo"), [ipfs_command, every_option_of_kubo_is_declared]))
+    sys.exit(run(parser_of("kubo_rpc.sh", "--kubo"), [ipfs_command, every_option_of_kubo_is_declared, *CASES]))

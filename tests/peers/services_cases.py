@@ -77,6 +77,25 @@ def pins_are_submitted_within_a_rate_limit(network):
     assert len(pins) == 100 and max(map(len, listings)) <= 10, (len(pins), len(listings))
 
 
+def verifying_outlasts_a_rate_limit(network):
+    pins, script = {}, []
+
+    def respond(request):
+        if request.command == "POST":
+            pin = json.loads(request.body)
+            pins[pin["cid"]] = {"requestid": str(len(pins)), "status": "pinned", "created": "1", "pin": pin}
+            return 202, pins[pin["cid"]], {}
+        found = [pins[cid] for cid in request.query["cid"].split(",") if cid in pins]
+        return (script and script.pop()) or (200, {"count": len(found), "results": found}, {})
+
+    node = node_with_pinning_service(network, respond)
+    for file in network.directory(12).iterdir():
+        node.add(file, "--remote", "p")
+    wait_for("the copies", lambda: node.call("remote.status")["items"][0]["stored_pins"] == 12)
+    script += [(429, "", {"Retry-After": 20}), None]
+    assert node.json("remote", "verify", "p")["pins"] == 12 and not script
+
+
 def a_duplicate_at_a_pinning_service_has_a_next_step(network):
     duplicate = 400, {"error": {"reason": "DUPLICATE_OBJECT"}}, {}
     node = node_with_pinning_service(network, lambda it: duplicate if it.command == "POST" else (200, {"count": 0}, {}))
@@ -88,6 +107,7 @@ def a_duplicate_at_a_pinning_service_has_a_next_step(network):
 CASES = [
     alertmanager_shows_an_alert_and_its_end,
     pins_are_submitted_within_a_rate_limit,
+    verifying_outlasts_a_rate_limit,
     a_duplicate_at_a_pinning_service_has_a_next_step,
     *services_s3.CASES,
 ]

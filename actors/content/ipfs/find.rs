@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use actix::{Handler, Message};
 use bytes::Bytes;
-use ipfs_kit_content::cid::{Cid, VerifyError, verifiable};
+use ipfs_kit_content::cid::{Cid, VerifyError, empty_directory, verifiable};
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::content::fetch::{Asked, Config, FOUND_BYTES_MAX};
@@ -191,7 +191,8 @@ impl Deps {
             &find;
         let needed = cids.first().copied();
         let cids = cids.iter().copied().filter(|cid| verifiable(cid).is_ok()).collect();
-        let (found, mut missing) = self.stored(cids, FOUND_BYTES_MAX.min(*bytes_max)).await?;
+        let (mut found, mut missing) = self.stored(cids, FOUND_BYTES_MAX.min(*bytes_max)).await?;
+        missing.retain(|cid| empty_directory(cid).map(|block| found.push((*cid, block))).is_none());
         if let Purpose::Read(figures) = purpose {
             let sizes = found.iter().map(|(_, bytes)| bytes.len() as u64);
             figures.write(|figures| sizes.for_each(|size| figures.store.add(size)));

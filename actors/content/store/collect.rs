@@ -8,12 +8,13 @@ use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id;
 use ipfs_kit_core::ops::CollectReport;
 use ipfs_kit_core::pin::{Pin, direct};
-use ipfs_kit_store::blocks::{GcError, Key, SweepControl, SweepReport};
+use ipfs_kit_store::blocks::{GcError, Key, Lease, SweepControl, SweepReport};
 
 use super::mark::{Below, MarkError, Marker};
 use super::pacing::Samples;
 use super::{Deps, leased_import};
 use crate::content::holdings::is_in_view;
+use crate::content::leases::is_unpinned;
 use crate::planted::Bug;
 use crate::shared::SharedView;
 
@@ -128,13 +129,15 @@ impl Partials {
 /// Everything that is kept with all below it: what is about to be held, what was just added, what is held,
 /// what is to be held. What may pass from one to another is asked for in that direction, so that nothing is
 /// missed on its way.
-fn roots(deps: &Deps) -> (Vec<id::Cid>, Partials) {
+fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
     let mut partials =
         Partials { roots: Vec::new(), view: deps.view.clone(), node: deps.node, index: None };
     // A sorted list of the compact form takes a quarter of the memory of a set of parsed CIDs.
     let mut roots: Vec<id::Cid> = deps.guards.roots().into_iter().map(id::Cid::from).collect();
     if !deps.bugs.has(Bug::GcLeases) {
-        roots.extend(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from));
+        roots.extend(
+            deps.blocks.leases().iter().filter(counts).filter_map(leased_import).map(id::Cid::from),
+        );
     }
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
@@ -186,7 +189,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         begun => begun.map_err(|error| error.to_string())?,
     };
     let deadlines = deps.blocks.expire_unpinned(now_ms).map_err(|error| error.to_string())?;
-    let (roots, partials) = roots(deps);
+    let (roots, partials) = roots(deps, |_| true);
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
     (&deadlines, marker.session.uploaded_blocks(), stat.garbage_percent_max()).hash(&mut hasher);
@@ -334,7 +337,7 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         }
         Ok(())
     };
-    let (roots, mut partials) = roots(deps);
+    let (roots, mut partials) = roots(deps, |lease| !is_unpinned(lease));
     roots.iter().try_for_each(|root| check(&mut marker, root.to_cid()))?;
     marker.session.mark_all_but(&target).map_err(failed)?;
     loop {

@@ -165,7 +165,7 @@ impl Marker {
 }
 
 fn is_leaf(cid: &Cid, stored: Option<Stored>) -> bool {
-    matches!(Codec::of(cid), Some(Codec::Raw) | None)
+    matches!(Codec::of(cid), Some(Codec::Raw | Codec::Cbor | Codec::Json) | None)
         || stored.is_some_and(|it| it.is_leaf(cid.codec()))
 }
 

@@ -54,7 +54,7 @@ pub(crate) async fn root_of_path(
     if let Some(cid) = bare.and_then(|text| text.parse::<Cid>().ok()) {
         return Ok((cid, record));
     }
-    let found = content_stat(ctx, PathRequest { path: path.clone() }).await?;
+    let found = content_stat(ctx, PathRequest { path: path.clone() }, ctx.local_caller()).await?;
     let invalid = || failure(Code::Content, format!("{path} has no valid CID"));
     Ok((found.cid.ok_or_else(invalid)?, record))
 }

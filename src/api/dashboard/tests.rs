@@ -70,6 +70,10 @@ impl Node for Fake {
         future::ok(Box::new(rows) as Box<dyn Any + Send>).boxed()
     }
 
+    fn with_options(self: Arc<Self>, _: ipfs_kit_interface::CallOptions) -> Arc<dyn Node> {
+        self
+    }
+
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure> {
         if credential != Credential::Token(READER) || self.is_revoked.load(Ordering::SeqCst) {
             return Err(Failure::new(Code::Unauthorised, "the token is not valid"));

@@ -24,6 +24,11 @@ const HOW_TO_AUTHENTICATE: &str =
 const FOREIGN_ORIGIN: &str =
     "403 - Forbidden: a web page may call this API only if its origin is listed in kubo.origins";
 
+pub(crate) fn lacks_admin(what: &str) -> Error {
+    let message = format!("the caller lacks the admin scope, which is required for {what}");
+    Failure::new(Code::NotPermitted, message).hint(HOW_TO_AUTHENTICATE).into()
+}
+
 pub(crate) struct Access {
     origins: Origins,
     authenticator: Authenticator,
@@ -80,10 +85,7 @@ impl Access {
         }
         match api::run::<Whoami>(node, Nothing {}).await?.scopes.contains(&Scope::Admin) {
             true => Ok(()),
-            false => {
-                let message = "the caller lacks the admin scope, which is required for shutdown";
-                Err(Failure::new(Code::NotPermitted, message).hint(HOW_TO_AUTHENTICATE).into())
-            }
+            false => Err(lacks_admin("shutdown")),
         }
     }
 

@@ -6,59 +6,45 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures_util::future::BoxFuture;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::parts::Upload;
-use ipfs_kit_interface::{self as api, Node};
+use ipfs_kit_interface::{self as api, CallOptions, Node};
 use ipfs_kit_model::id::Cid;
-use ipfs_kit_model::ops::Operation;
+use ipfs_kit_model::ops::{CidRequest, DagStat, Operation};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::config::Config;
 use crate::declare::{Argument, GLOBAL, Kind, Parameter, Support};
 use crate::error::{Error, failed};
 use crate::formats::{self, CidStyle};
+use crate::import::Import;
 use crate::reply::Outcome;
 
 /// The limit on arguments that come as lines of standard input: about 70,000 CIDs.
 const STDIN_BYTES_MAX: usize = 4 << 20;
-/// Commands that need nothing from outside the cluster, and so satisfy `offline` on any node.
-const WITHOUT_NETWORK: &[&str] = &[
-    "add",
-    "bootstrap/list",
-    "commands",
-    "config",
-    "config/show",
-    "key/gen",
-    "key/import",
-    "key/ls",
-    "key/rename",
-    "key/rm",
-    "refs/local",
-    "repo/gc",
-    "repo/stat",
-    "repo/version",
-    "version",
-];
+/// Commands that would use the network in spite of `offline`.
+const WITH_NETWORK: [&str; 5] =
+    ["dht/query", "ping", "routing/findpeer", "routing/findprovs", "routing/provide"];
+/// Commands whose output is the same in every `encoding`.
+const WITH_BYTES: [&str; 6] = ["block/get", "cat", "dag/export", "dag/get", "files/read", "get"];
 
-/// The node's settings that `config`, `bootstrap/list` and `repo/stat` report.
-#[derive(Clone, Debug, Default)]
+/// Facts about the running node.
+#[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// The data directory.
     pub directory: String,
-    /// The address of the HTTP gateway, if it is on.
-    pub gateway: Option<ApiAddress>,
-    /// The multiaddrs that the IPFS swarm binds.
-    pub swarm: Vec<String>,
-    /// Further multiaddrs that it tells peers.
-    pub announce: Vec<String>,
-    /// Its bootstrap peers.
-    pub bootstrap: Vec<String>,
+    /// What `auto` stands for among the bootstrap peers, and among the routers.
+    pub well_known: [&'static [&'static str]; 2],
     /// Whether the node never fetches from outside its cluster.
     pub is_offline: bool,
+    /// The Unix time in milliseconds.
+    pub wall_ms: fn() -> u64,
 }
 
 /// What all requests of a listener have in common.
 pub(crate) struct Shared {
     pub(crate) address: ApiAddress,
     pub(crate) config: NodeConfig,
+    pub(crate) settings: Arc<Config>,
     pub(crate) shutdown: CancellationToken,
     pub(crate) commands: &'static [Command],
 }
@@ -81,6 +67,8 @@ pub(crate) struct Call {
     /// By their first names, with defaults. Booleans are `true` or `false`, and integers are decimal.
     options: BTreeMap<&'static str, String>,
     cids: CidStyle,
+    /// The defaults of the options that decide CIDs.
+    pub(crate) import: Import,
     /// The mutex only makes the call `Sync`.
     upload: Mutex<Option<Upload>>,
 }
@@ -109,10 +97,11 @@ impl Call {
         }
         check_arguments(command, arguments.len(), upload.is_multipart())?;
         let upload = Mutex::new(Some(upload));
-        let mut call = Self { shared, node, arguments, options, cids: CidStyle::default(), upload };
+        let import = shared.settings.import.read(Import::clone);
+        let mut call =
+            Self { import, shared, node, arguments, options, cids: CidStyle::default(), upload };
         let path = command.paths[0];
-        let may_fetch = !call.shared.config.is_offline && !WITHOUT_NETWORK.contains(&path);
-        if may_fetch && (call.flag("offline") || call.flag("local")) {
+        if call.is_offline() && !call.shared.config.is_offline && WITH_NETWORK.contains(&path) {
             return Err(Error::Request(format!(
                 "this node supports the option \"offline\" of {path} only with ipfs.network off \
                  and no gateways"
@@ -122,7 +111,47 @@ impl Call {
             call.text("cid-base").filter(|it| !it.is_empty()).map(formats::base).transpose()?;
         let upgrades = call.choice("upgrade-cidv0-in-output").unwrap_or(base.is_some());
         call.cids = CidStyle { base, upgrades };
+        call.node = Arc::clone(&call.node).with_options(call.node_options()?);
         Ok(call)
+    }
+
+    pub(crate) fn is_offline(&self) -> bool {
+        self.flag("offline") || self.flag("local")
+    }
+
+    pub(crate) fn node_options(&self) -> Result<CallOptions, Error> {
+        let given =
+            |name| self.number(name, "a limit is out of range").map(|it| it.filter(|it| *it != 0));
+        let mut shape = self.import.shape;
+        shape.file_links = given("max-file-links")?.or(shape.file_links);
+        shape.fanout = given("max-hamt-fanout")?.or(shape.fanout);
+        Ok(CallOptions {
+            is_offline: self.is_offline(),
+            dht_timeout: self
+                .text("dht-timeout")
+                .map(formats::duration)
+                .transpose()?
+                .filter(|it| !it.is_zero()),
+            resolves_one_name: false,
+            shape,
+            skips_incomplete_roots: true,
+        })
+    }
+
+    /// Fails unless the cluster has every block of a DAG.
+    pub(crate) async fn check_complete(&self, cid: &Cid) -> Result<(), Error> {
+        let offline = Arc::clone(&self.node)
+            .with_options(CallOptions { is_offline: true, ..CallOptions::default() });
+        api::run::<DagStat>(&*offline, CidRequest { cid: cid.clone() }).await?;
+        Ok(())
+    }
+
+    /// The hash function of new blocks, which this option may choose.
+    pub(crate) fn hash(&self, option: &str) -> &str {
+        self.text(option)
+            .filter(|it| !it.is_empty())
+            .or(self.import.hash.as_deref())
+            .unwrap_or("sha2-256")
     }
 
     pub(crate) fn node(&self) -> &dyn Node {
@@ -207,11 +236,18 @@ fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Resul
         let Some(option) = option else { continue };
         let value = convert(option, &given)?;
         match option.support {
+            _ if option.name() == "encoding" && WITH_BYTES.contains(&command.paths[0]) => {}
             Support::Refused => return Err(unsupported("")),
             Support::Only(only) if !value.eq_ignore_ascii_case(only) => {
                 return Err(unsupported(&format!(" with any value but {only}")));
             }
             Support::Only(_) | Support::Accepted => {}
+            Support::Used if option.kind == Kind::List => {
+                options
+                    .entry(option.name())
+                    .and_modify(|all: &mut String| all.extend([",", &value]))
+                    .or_insert(value);
+            }
             Support::Used => {
                 if options.insert(option.name(), value).is_some() {
                     let message =
@@ -232,7 +268,7 @@ fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Resul
 /// The canonical text of an option's value.
 fn convert(option: &Parameter, given: &str) -> Result<String, Error> {
     let (value, type_name) = match option.kind {
-        Kind::Text => return Ok(given.to_owned()),
+        Kind::Text | Kind::List => return Ok(given.to_owned()),
         Kind::Int => (formats::integer(given).map(|number| number.to_string()), "int"),
         Kind::Bool => match given.to_ascii_lowercase().as_str() {
             "" | "1" | "t" | "true" => (Some("true".to_owned()), "bool"),
@@ -255,7 +291,7 @@ fn check_arguments(command: &Command, count: usize, has_files: bool) -> Result<(
         format!("file argument '{}' is required", file.name)
     } else if let Some(missing) = texts.get(count).filter(|argument| argument.is_required) {
         format!("argument {:?} is required", missing.name)
-    } else if count > texts.len() && !texts.last().is_some_and(|last| last.is_repeated) {
+    } else if count > texts.len() && texts.last().is_some_and(|last| !last.is_repeated) {
         format!("expected {} argument(s), got {count}", texts.len())
     } else {
         return Ok(());

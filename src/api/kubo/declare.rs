@@ -40,6 +40,8 @@ pub(crate) enum Kind {
     Bool,
     Int,
     Text,
+    /// Text that may be repeated. The values are joined with commas.
+    List,
 }
 
 /// What the server does with an option.
@@ -73,6 +75,10 @@ pub(crate) const fn int(names: &'static str) -> Parameter {
 
 pub(crate) const fn text(names: &'static str) -> Parameter {
     Parameter { kind: Kind::Text, ..flag(names) }
+}
+
+pub(crate) const fn list(names: &'static str) -> Parameter {
+    Parameter { kind: Kind::List, ..flag(names) }
 }
 
 impl Parameter {

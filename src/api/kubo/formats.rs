@@ -88,20 +88,22 @@ pub(crate) fn link(cid: &Cid) -> Value {
     json!({ "/": cid.to_string() })
 }
 
-/// A multibase by its name or its prefix.
+/// The prefixes and names of the multibases.
+#[rustfmt::skip]
+pub(crate) const BASES: [(char, &str); 21] = [
+    ('\0', "identity"),
+    ('0', "base2"), ('f', "base16"), ('F', "base16upper"), ('b', "base32"), ('B', "base32upper"), ('c', "base32pad"),
+    ('C', "base32padupper"), ('v', "base32hex"), ('V', "base32hexupper"), ('t', "base32hexpad"),
+    ('T', "base32hexpadupper"), ('k', "base36"), ('K', "base36upper"), ('z', "base58btc"), ('Z', "base58flickr"),
+    ('m', "base64"), ('M', "base64pad"), ('u', "base64url"), ('U', "base64urlpad"), ('\u{1f680}', "base256emoji"),
+];
+
+/// A multibase by its name or its prefix. The identity is refused, because its result is not text.
 pub(crate) fn base(name: &str) -> Result<Base, Error> {
-    Ok(match name {
-        "base16" | "f" => Base::Base16Lower,
-        "base16upper" | "F" => Base::Base16Upper,
-        "base32" | "b" => Base::Base32Lower,
-        "base32upper" | "B" => Base::Base32Upper,
-        "base36" | "k" => Base::Base36Lower,
-        "base36upper" | "K" => Base::Base36Upper,
-        "base58btc" | "z" => Base::Base58Btc,
-        "base64" | "m" => Base::Base64,
-        "base64url" | "u" => Base::Base64Url,
-        _ => return Err(failed(format!("unsupported multibase encoding: {name}"))),
-    })
+    let found = BASES.iter().find(|(prefix, known)| name == *known || name.chars().eq([*prefix]));
+    found
+        .and_then(|it| Base::from_code(it.0).ok().filter(|base| *base != Base::Identity))
+        .ok_or_else(|| failed(format!("unsupported multibase encoding: {name}")))
 }
 
 /// How CIDs are written, as `cid-base` and `upgrade-cidv0-in-output` choose.

@@ -26,20 +26,25 @@ use tokio_util::sync::CancellationToken;
 mod access;
 mod call;
 mod commands;
+mod config;
 mod declare;
 mod error;
 mod formats;
+mod import;
 mod paths;
 mod reply;
+mod slots;
 mod table;
 #[cfg(test)]
 mod tests;
 
 pub use call::NodeConfig;
+pub use config::{Config, SettingValues, SettingsFile};
 
 use access::Access;
 use call::{Call, Shared};
 use error::{Error, failed};
+use slots::Slots;
 
 /// The settings of the API.
 #[derive(Clone)]
@@ -52,7 +57,13 @@ pub struct Options {
     pub requires_token: bool,
     /// How long an upload may stall.
     pub body_idle: Duration,
-    /// The node's settings that some commands report.
+    /// Requests that may work at once. The listener's own limit should also cover `waiting`.
+    pub requests: usize,
+    /// Requests that may wait for content besides them.
+    pub waiting: usize,
+    /// What `config` reads and changes.
+    pub settings: Arc<Config>,
+    /// What stays the same while the node runs.
     pub config: NodeConfig,
     /// Cancelled by `shutdown`. Its owner must then stop the node, and let responses in progress finish.
     pub shutdown: CancellationToken,
@@ -63,6 +74,7 @@ struct Served {
     access: Access,
     body_idle: Duration,
     limiter: Limiter,
+    slots: Slots,
 }
 
 /// What answers the requests of a listener that is bound to `address`.
@@ -72,11 +84,28 @@ pub fn handler(
     options: Options,
     limiter: Limiter,
 ) -> Handler {
-    let Options { origins, tokens, requires_token, body_idle, config, shutdown } = options;
-    let shared = Shared { address: address.clone(), config, shutdown, commands: table::COMMANDS };
+    let Options {
+        origins,
+        tokens,
+        requires_token,
+        body_idle,
+        config,
+        shutdown,
+        requests,
+        waiting,
+        settings,
+    } = options;
+    let shared =
+        Shared { address: address.clone(), config, settings, shutdown, commands: table::COMMANDS };
     let anonymous = if requires_token { Anonymous::Refused } else { Anonymous::if_local(address) };
     let access = Access::new(address, origins, Authenticator::new(node, tokens, anonymous));
-    let served = Arc::new(Served { shared: Arc::new(shared), access, body_idle, limiter });
+    let served = Arc::new(Served {
+        shared: Arc::new(shared),
+        access,
+        body_idle,
+        limiter,
+        slots: Slots::new(requests, waiting),
+    });
     Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request)))
 }
 
@@ -126,6 +155,7 @@ impl Served {
         let (command, argument) = table::find(head.uri.path())?;
         Access::check_command(head, command.paths[0])?;
         self.access.check_token(head, command.paths[0], &*node).await?;
+        let slot = self.slots.take().await?;
         let query = head.uri.query().unwrap_or_default();
         let call =
             Call::parse(Arc::clone(&self.shared), node, command, argument, query, upload).await?;
@@ -134,8 +164,12 @@ impl Served {
         // Many clients read nothing until their upload ends, and take an error's text only from an error status.
         let is_upload = command.arguments.iter().any(|argument| argument.is_file);
         let is_buffered = is_upload && !has_trailers && !call.flag("progress");
-        let reply = reply::until(deadline, (command.run)(call)).await?;
-        let reply = if is_buffered { reply.buffered() } else { reply };
-        reply.into_response(has_trailers, deadline).await
+        let may_wait = !is_upload && paths::ContentPath::parse(call.argument(0)).is_ok();
+        let answer = async {
+            let reply = reply::until(deadline, (command.run)(call)).await?;
+            let reply = if is_buffered { reply.buffered() } else { reply };
+            reply.into_response(has_trailers, deadline).await
+        };
+        self.slots.hold(slot, may_wait, answer).await
     }
 }

@@ -6,7 +6,7 @@ use ipfs_kit_content::ipld::{self, Found, Ipld};
 use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
 use ipfs_kit_content::unixfs::{Data, DataType};
 use ipfs_kit_content::{dag_pb, name};
-use ipfs_kit_interface::Failure;
+use ipfs_kit_interface::{self as api, CallOptions, Failure};
 use ipfs_kit_model::error_code::{Code, Reason};
 use ipfs_kit_model::id::Cid;
 use ipfs_kit_model::ops::{self, NameResolveRequest, PathRequest};
@@ -76,7 +76,7 @@ impl ContentPath {
     }
 
     /// The path as operations take it, in which a backslash begins an escape.
-    pub(crate) fn escaped(&self) -> String {
+    fn escaped(&self) -> String {
         let namespace = if self.cid.is_some() { "ipfs" } else { "ipns" };
         let root = format!("/{namespace}/{}", self.root);
         self.names.iter().fold(root, |path, it| path + "/" + &name::text(it.as_bytes()))
@@ -96,7 +96,11 @@ impl Call {
     pub(crate) fn if_missing(&self, cid: &Cid, error: Error) -> Error {
         match &error {
             Error::Node(failure) if failure.reason == Some(Reason::MissingBlock) => {
-                let scope = if self.shared.config.is_offline { " locally (offline)" } else { "" };
+                let scope = if self.shared.config.is_offline || self.is_offline() {
+                    " locally (offline)"
+                } else {
+                    ""
+                };
                 failed(format!("block was not found{scope}: ipld: could not find {cid}"))
             }
             _ => error,
@@ -121,6 +125,16 @@ impl Call {
         }
     }
 
+    /// A path for the operations on UnixFS, which follow no links of other codecs.
+    pub(crate) async fn unixfs_path(&self, path: &ContentPath) -> Result<String, Error> {
+        match &path.cid {
+            Some(root) if Codec::of(&root.to_cid()) != Some(Codec::DagPb) => {
+                Ok(self.resolve(path).await?.0.to_string())
+            }
+            _ => Ok(path.escaped()),
+        }
+    }
+
     /// The block in which a path argument ends.
     pub(crate) async fn resolve_text(&self, text: &str) -> Result<Cid, Error> {
         let path = ContentPath::parse(text)?;
@@ -132,7 +146,7 @@ impl Call {
         let (mut cid, all) = match &path.cid {
             Some(cid) => (cid.clone(), path.names.clone()),
             None => {
-                let target = ContentPath::parse(&self.resolve_name(path.text(), false).await?)?;
+                let target = ContentPath::parse(&self.resolve_name(path, true).await?)?;
                 (target.cid.ok_or_else(|| failed("could not resolve name"))?, target.names)
             }
         };
@@ -148,7 +162,8 @@ impl Call {
                 names = &names[1..];
                 continue;
             }
-            let value = ipld::decode(codec, &block).map_err(|error| undecodable(&cid, &error))?;
+            let value =
+                ipld::decode_lossy(codec, &block).map_err(|error| undecodable(&cid, &error))?;
             (cid, names) = match ipld::follow(&value, names) {
                 Found::Value(Ipld::Link(link)) => (Cid::from(link), &names[names.len()..]),
                 Found::Value(_) => return Ok((cid, names.to_vec())),
@@ -182,11 +197,23 @@ impl Call {
         }
     }
 
-    /// The immutable path behind an IPNS name or a DNSLink domain.
-    pub(crate) async fn resolve_name(&self, name: String, nocache: bool) -> Result<String, Error> {
-        let resolved = self.run::<ops::NameResolve>(NameResolveRequest { name, nocache }).await;
-        resolved
-            .map(|it| it.path)
-            .map_err(|error| failed(format!("could not resolve name: {error}")))
+    /// The path behind an IPNS name or a DNSLink domain. Unless `is_recursive`, it may have another name.
+    pub(crate) async fn resolve_name(
+        &self,
+        path: &ContentPath,
+        is_recursive: bool,
+    ) -> Result<String, Error> {
+        let node = self
+            .node
+            .clone()
+            .with_options(CallOptions { resolves_one_name: !is_recursive, ..self.node_options()? });
+        let request = NameResolveRequest { name: path.text(), nocache: self.flag("nocache") };
+        match api::run::<ops::NameResolve>(&*node, request).await {
+            Ok(resolved) => Ok(resolved.path),
+            Err(mut failure) => {
+                failure.message.insert_str(0, "could not resolve name: ");
+                Err(failure.into())
+            }
+        }
     }
 }

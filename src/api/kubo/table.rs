@@ -3,9 +3,10 @@
 
 use crate::call::Command;
 use crate::commands::{
-    add, blocks, dag, files, names, network, node, ping, pins, pubsub, read, shutdown, store,
+    add, blocks, config, dag, encodings, files, names, network, node, objects, ping, pins, pubsub,
+    read, remote, shutdown, store,
 };
-use crate::declare::{Argument, Parameter, arg, file, flag, int, text};
+use crate::declare::{Argument, Parameter, arg, file, flag, int, list, text};
 use crate::error::Error;
 
 const PREFIX: &str = "/api/v0/";
@@ -33,10 +34,15 @@ const BIG_BLOCK: Parameter = flag("allow-big-block").accepted();
 const PROVIDE_ROOT: Parameter = flag("fast-provide-root").only("false");
 const PROVIDE_WAIT: Parameter = flag("fast-provide-wait").only("false");
 const DELEGATED: Parameter = flag("allow-delegated").only("false");
-/// A lookup waits for 16 records or 15 s, and returns the best.
+/// A lookup waits for 16 records or its timeout, and returns the best.
 const RECORD_COUNT: Parameter = int("dht-record-count dhtrc").accepted();
-const DHT_TIMEOUT: Parameter = text("dht-timeout dhtt").accepted();
-const EXPAND_AUTO: Parameter = flag("expand-auto").accepted();
+const DHT_TIMEOUT: Parameter = text("dht-timeout dhtt");
+const EXPAND_AUTO: Parameter = flag("expand-auto");
+const PEERS: Argument = arg("peer").optional().repeated().stdin();
+const NUMERIC: Parameter = flag("numeric n").accepted();
+const SUPPORTED: Parameter = flag("supported s").accepted();
+const BASE: Parameter = text("b").or("base64url");
+const STATUS: Parameter = list("status").or("pinned");
 
 commands! {
     "add" => add::add, [file("path")], [
@@ -48,26 +54,33 @@ commands! {
         int("cid-version"), text("hash"), flag("raw-leaves"), text("chunker s"), flag("trickle t"),
         flag("inline"), int("inline-limit").or("32"), flag("preserve-mode"), flag("preserve-mtime"),
         int("mode"), int("mtime"), int("mtime-nsecs"), flag("empty-dirs E").only("true"),
-        int("max-file-links").only("174"), int("max-directory-links").only("0"),
-        int("max-hamt-fanout").only("256"), flag("nocopy").only("false"), flag("fscache").only("false"),
+        int("max-file-links"), int("max-directory-links").only("0"),
+        int("max-hamt-fanout"), flag("nocopy").only("false"), flag("fscache").accepted(),
         PROVIDE_ROOT, PROVIDE_WAIT,
     ];
     "bitswap/stat" | "stats/bitswap" => network::bitswap_stat, [], [VERBOSE, flag("human").accepted()];
     "bitswap/wantlist" => network::wantlist, [], [text("peer p")];
     "block/get" => blocks::get, [arg("cid").stdin()], [];
     "block/put" => blocks::put, [file("data")], [
-        text("cid-codec").or("raw"), text("mhtype").or("sha2-256"), int("mhlen"), flag("pin"), BIG_BLOCK,
+        text("cid-codec").or("raw"), text("mhtype"), int("mhlen"), flag("pin"), BIG_BLOCK,
         text("format f"), int("version"),
     ];
     "block/rm" => blocks::rm, [arg("cid").repeated()], [flag("force f"), flag("quiet q")];
     "block/stat" => blocks::stat, [arg("cid").stdin()], [];
-    "bootstrap/list" | "bootstrap" => node::bootstrap, [], [EXPAND_AUTO];
+    "bootstrap/add" => config::bootstrap_add, [PEERS], [];
+    "bootstrap/list" | "bootstrap" => config::bootstrap_list, [], [EXPAND_AUTO];
+    "bootstrap/rm" => config::bootstrap_rm, [PEERS], [flag("all")];
     "cat" => read::cat, [PATHS], [int("offset o"), int("length l"), PROGRESS];
+    "cid/base32" => encodings::base32, [arg("cid").repeated().stdin()], [];
+    "cid/bases" | "multibase/list" => encodings::list_bases, [], [flag("prefix").accepted(), NUMERIC];
+    "cid/codecs" => encodings::list_codecs, [], [NUMERIC, SUPPORTED];
+    "cid/format" => encodings::format, [arg("cid").repeated().stdin()], [text("f"), text("v"), text("mc"), text("b")];
+    "cid/hashes" => encodings::list_hashes, [], [NUMERIC, SUPPORTED];
     "commands" => node::commands, [], [flag("flags f").accepted()];
-    "config" => node::config, [arg("key"), arg("value").optional()], [
-        flag("bool").accepted(), flag("json").accepted(), EXPAND_AUTO,
-    ];
-    "config/show" => node::config_show, [], [EXPAND_AUTO];
+    "config" => config::config, [arg("key"), arg("value").optional()], [flag("bool"), flag("json"), EXPAND_AUTO];
+    "config/profile/apply" => config::apply_profile, [arg("profile")], [flag("dry-run")];
+    "config/replace" => config::replace, [file("file")], [];
+    "config/show" => config::show, [], [EXPAND_AUTO];
     "dag/export" => dag::export, [arg("root").stdin()], [PROGRESS];
     "dag/get" => dag::get, [arg("ref").stdin()], [text("output-codec").or("dag-json")];
     "dag/import" => dag::import, [file("path")], [
@@ -76,11 +89,12 @@ commands! {
     ];
     "dag/put" => dag::put, [file("object data")], [
         text("store-codec").or("dag-cbor"), text("input-codec").or("dag-json"), flag("pin"),
-        text("hash").or("sha2-256"), BIG_BLOCK,
+        text("hash"), BIG_BLOCK,
     ];
     "dag/resolve" => dag::resolve, [arg("ref").stdin()], [];
     "dag/stat" => dag::stat, [arg("root").repeated().stdin()], [PROGRESS];
-    "dht/query" => network::query, [arg("peerID")], [VERBOSE];
+    "dht/query" => network::query, [arg("peerID").repeated()], [VERBOSE];
+    "diag/sys" => node::system, [], [];
     "files/chcid" => files::chcid, [arg("path").optional()], [CID_VERSION, text("hash"), FLUSH];
     "files/chmod" => files::chmod, [arg("mode"), arg("path")], [FLUSH];
     "files/cp" => files::cp, [arg("source"), arg("dest")], [flag("force"), flag("parents p"), FLUSH];
@@ -106,9 +120,9 @@ commands! {
     "id" => network::id, [arg("peerid").optional()], [
         text("format f").accepted(), text("peerid-base").or("b58mh"),
     ];
-    "key/gen" => names::key_gen, [arg("name")], [text("type t").only("ed25519"), int("size s").accepted(), IPNS_BASE];
+    "key/gen" => names::key_gen, [arg("name")], [text("type t").or("ed25519"), int("size s"), IPNS_BASE];
     "key/import" => names::key_import, [arg("name"), file("key")], [
-        text("format f").or("libp2p-protobuf-cleartext"), flag("allow-any-key-type").only("false"), IPNS_BASE,
+        text("format f").or("libp2p-protobuf-cleartext"), flag("allow-any-key-type").accepted(), IPNS_BASE,
     ];
     "key/ls" | "key/list" => names::key_ls, [], [flag("l").accepted(), IPNS_BASE];
     "key/rename" => names::key_rename, [arg("name"), arg("newName")], [flag("force f"), IPNS_BASE];
@@ -117,27 +131,41 @@ commands! {
         flag("headers v").accepted(), flag("resolve-type").or("true"), flag("size").or("true"), flag("stream s"),
         flag("long l").accepted(),
     ];
+    "multibase/decode" => encodings::decode, [file("encoded_file")], [];
+    "multibase/encode" => encodings::encode, [file("file")], [BASE];
+    "multibase/transcode" => encodings::decode, [file("encoded_file")], [BASE];
     "name/get" => names::get, [arg("name").stdin()], [];
+    "name/inspect" => names::inspect, [file("record")], [text("verify"), flag("dump").or("true")];
     "name/publish" => names::publish, [PATH], [
         text("key k").or("self"), flag("resolve").or("true"), text("lifetime t").or("48h"), text("ttl").or("5m"),
         flag("quieter Q").accepted(), flag("allow-offline"), flag("v1compat").only("true"), DELEGATED,
-        int("sequence").refused(), text("ipns-base").only("base36"),
+        int("sequence").refused(), text("ipns-base").accepted(),
     ];
+    "name/pubsub/state" => names::pubsub_state, [], [];
     "name/put" => names::put, [arg("name"), file("record")], [
         flag("allow-offline"), flag("quiet q").accepted(), flag("force f").only("false"), DELEGATED,
     ];
     "name/resolve" => names::resolve, [arg("name").optional()], [
-        flag("recursive r").or("true"), flag("nocache n"), flag("stream s").accepted(),
+        flag("recursive r").or("true"), flag("nocache n"), flag("stream s"),
         RECORD_COUNT, DHT_TIMEOUT,
     ];
+    "object/diff" => objects::diff, [arg("obj_a"), arg("obj_b")], [VERBOSE];
+    "object/patch/add-link" => objects::add_link, [arg("root"), arg("name"), arg("ref")], [flag("create p"), BIG_BLOCK];
+    "object/patch/rm-link" => objects::rm_link, [arg("root"), arg("name")], [BIG_BLOCK];
     "pin/add" => pins::add, [PATHS], [flag("recursive r").or("true"), text("name n"), flag("progress")];
     "pin/ls" => pins::ls, [arg("ipfs-path").optional().repeated()], [
         text("type t").or("all"), flag("quiet q").accepted(), text("name n"), flag("stream s"), flag("names"),
     ];
+    "pin/remote/add" => remote::add, [PATH], [text("service"), text("name"), flag("background")];
+    "pin/remote/ls" => remote::ls, [], [text("service"), text("name"), list("cid"), STATUS];
+    "pin/remote/rm" => remote::rm, [], [text("service"), text("name"), list("cid"), STATUS, flag("force")];
+    "pin/remote/service/add" => remote::service_add, [arg("service"), arg("endpoint"), arg("key")], [];
+    "pin/remote/service/ls" => remote::service_ls, [], [flag("stat")];
+    "pin/remote/service/rm" => remote::service_rm, [arg("service")], [];
     "pin/rm" => pins::rm, [PATHS], [flag("recursive r").or("true")];
     "pin/update" => pins::update, [arg("from-path"), arg("to-path")], [flag("unpin").or("true")];
     "pin/verify" => pins::verify, [], [flag("verbose"), flag("quiet q")];
-    "ping" => ping::ping, [arg("peer ID").stdin()], [int("count n").or("10")];
+    "ping" => ping::ping, [arg("peer ID").repeated().stdin()], [int("count n").or("10")];
     "pubsub/ls" => pubsub::ls, [], [];
     "pubsub/peers" => pubsub::peers, [arg("topic").optional()], [];
     "pubsub/pub" => pubsub::publish, [arg("topic"), file("data")], [];
@@ -157,8 +185,8 @@ commands! {
     "resolve" => read::resolve, [arg("name").stdin()], [
         flag("recursive r").or("true"), RECORD_COUNT, DHT_TIMEOUT,
     ];
-    "routing/findpeer" => network::find_peer, [arg("peerID")], [VERBOSE];
-    "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE];
+    "routing/findpeer" => network::find_peer, [arg("peerID").repeated()], [VERBOSE];
+    "routing/findprovs" => network::find_providers, [arg("key").repeated()], [int("num-providers n").or("20"), VERBOSE];
     "routing/get" => names::routing_get, [arg("key")], [];
     "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r")];
     "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline"), VERBOSE];
@@ -167,9 +195,12 @@ commands! {
         text("peer p"), flag("poll"), text("interval i").or("1s"), text("proto t").refused(),
     ];
     "swarm/addrs" => network::addrs, [], [];
-    "swarm/addrs/local" => network::local_addrs, [], [flag("id")];
+    "swarm/addrs/local" | "swarm/addrs/listen" => network::local_addrs, [], [flag("id")];
     "swarm/connect" => network::connect, [arg("address").repeated().stdin()], [];
     "swarm/disconnect" => network::disconnect, [arg("address").repeated().stdin()], [];
+    "swarm/peering/add" => config::peering_add, [arg("address").repeated()], [];
+    "swarm/peering/ls" => config::peering_ls, [], [];
+    "swarm/peering/rm" => config::peering_rm, [arg("ID").repeated()], [];
     "swarm/peers" => network::peers, [], [
         flag("verbose v"), flag("latency"), flag("direction"), flag("identify"), flag("streams").only("false"),
     ];
@@ -181,29 +212,22 @@ commands! {
 /// Kubo's other commands, each with those below it, and what to do instead.
 pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["bitswap/ledger"], "`ipfs-kit bitswap stat` shows the totals"),
-    (&["bootstrap/add", "bootstrap/rm"], "use the setting `ipfs.bootstrap`"),
-    (&["cid", "multibase", "name/inspect"], "`ipfs` runs it without a daemon"),
-    (&["config/profile", "config/replace"], "the configuration is read-only here"),
     (&["dht", "object"], "Kubo has deprecated it; use `routing`, `dag` or `files`"),
     (&["diag", "log"], "see `ipfs-kit status`, the metrics and the node's log"),
     (&["filestore"], "content is always copied into the block store"),
     (&["key/export"], "use `ipfs-kit key export`"),
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),
     (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
-    (&["pin/remote"], "use `ipfs-kit remote add --kind pinning` and `ipfs-kit pin add --remote`"),
     (
         &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
         "the setting `ipfs.announce` chooses what is announced",
     ),
     (&["version/check", "version/deps"], "it describes Kubo itself"),
     (
-        &["stats/dht", "swarm/addrs/autonat", "swarm/addrs/listen"],
+        &["stats/dht", "swarm/addrs/autonat"],
         "`ipfs-kit id` shows addresses, reachability and the DHT",
     ),
-    (
-        &["swarm/filters", "swarm/peering", "swarm/resources"],
-        "see the settings `ipfs.peering`, `ipfs.peers` and `ipfs.bandwidth`",
-    ),
+    (&["swarm/filters", "swarm/resources"], "see the settings `ipfs.peers` and `ipfs.bandwidth`"),
 ];
 
 fn exact(path: &str) -> Option<&'static Command> {

@@ -8,12 +8,13 @@ use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_http::limits::{Limiter, Limits};
 use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Tokens, Transport, serve};
+use ipfs_kit_interface::Failure;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
-use crate::{NodeConfig, Options, handler};
+use crate::{Config, NodeConfig, Options, SettingValues, SettingsFile, handler};
 
 mod manual;
 mod requests;
@@ -21,6 +22,18 @@ mod shutdown;
 mod translation;
 
 const MULTIPART: &str = "Content-Type: multipart/form-data; boundary=b\r\n";
+
+struct NoFile;
+
+impl SettingsFile for NoFile {
+    fn read(&self) -> Result<SettingValues, Failure> {
+        Ok(SettingValues::new())
+    }
+
+    fn write(&self, _: &SettingValues) -> Result<(), Failure> {
+        unreachable!("changes are tested with a real node")
+    }
+}
 
 struct Api {
     node: Arc<FakeNode>,
@@ -46,7 +59,15 @@ impl Api {
             tokens: Tokens::open(directory.path()).unwrap(),
             requires_token: false,
             body_idle: PATIENCE,
-            config: NodeConfig::default(),
+            config: NodeConfig {
+                directory: String::new(),
+                well_known: [&[]; 2],
+                is_offline: false,
+                wall_ms: || 0,
+            },
+            settings: Arc::new(Config::new(Box::new(NoFile), &[]).unwrap()),
+            requests: 8,
+            waiting: 8,
             shutdown: shutdown.clone(),
         };
         let (node, limiter) =

@@ -192,6 +192,10 @@ impl Visitor<FakeNode, ()> for Erased {
 
 impl Node for Shared {
     /// It has no named tokens, and does not restrict the anonymous caller.
+    fn with_options(self: Arc<Self>, _: ipfs_kit_interface::CallOptions) -> Arc<dyn Node> {
+        self
+    }
+
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure> {
         match credential {
             Credential::Anonymous => Ok(self),

@@ -41,7 +41,7 @@ pub struct DagGetArgs {
 /// Arguments of `dag put`.
 #[derive(Clone, Debug, Args)]
 pub struct DagPutArgs {
-    /// Codec of the block: dag-cbor, dag-json, dag-jose, dag-pb or raw
+    /// Codec of the block: dag-cbor, dag-json, dag-jose, dag-pb, cbor, json or raw
     #[arg(long, value_name = "CODEC", default_value = "dag-cbor")]
     pub store_codec: String,
     /// Codec of the input
@@ -78,7 +78,7 @@ pub enum BlockCommand {
 /// Arguments of `block put`.
 #[derive(Clone, Debug, Args)]
 pub struct BlockPutArgs {
-    /// Codec of the block: raw, dag-pb, dag-cbor, dag-json or dag-jose
+    /// Codec of the block: raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor or json
     #[arg(long, value_name = "CODEC", default_value = "raw")]
     pub cid_codec: String,
     /// Where from, and how it is kept

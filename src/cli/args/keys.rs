@@ -9,7 +9,7 @@ use clap::{Subcommand, ValueEnum};
 pub enum KeyCommand {
     /// Generate an Ed25519 key
     Gen {
-        /// Name of the key: letters, digits, dots, hyphens and underscores
+        /// Name of the key
         name: String,
     },
     /// List this node's keys and their IPNS names
@@ -19,7 +19,7 @@ pub enum KeyCommand {
         /// Name of the key
         name: String,
     },
-    /// Import an Ed25519 key in either of Kubo's export formats
+    /// Import an Ed25519 or RSA key in either of Kubo's export formats
     Import {
         /// Name to store the key under
         name: String,

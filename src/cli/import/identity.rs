@@ -9,7 +9,6 @@ use std::path::Path;
 
 use data_encoding::HEXLOWER;
 use ipfs_kit_client::Client;
-use ipfs_kit_content::ipns::key::PrivateKey;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Nothing};
 use ipfs_kit_engine::IPFS_KEY_FILE;
@@ -33,7 +32,11 @@ pub async fn import(
         import_record(client, &key, Some("self".to_owned()), report).await?;
         return Ok(false);
     }
-    let secret = match &key.secret {
+    let secret = match key
+        .secret
+        .clone()
+        .and_then(|it| it.seed().ok_or_else(|| "it is not an Ed25519 key".to_owned()))
+    {
         Ok(secret) => secret,
         Err(reason) => {
             report.lose(Kind::Identity, peer_id, reason.as_str());
@@ -60,12 +63,8 @@ pub async fn import(
 }
 
 /// The node's previous key stays under another name, because an IPNS name may depend on it.
-fn replace_key(folder: &Path, key: &PrivateKey) -> io::Result<()> {
-    // libp2p's encoding ends with the seed and the public key, of 32 bytes each.
-    let encoded = key.to_protobuf();
-    let pair =
-        encoded.last_chunk::<64>().ok_or_else(|| io::Error::other("the key is too short"))?;
-    let text = format!("{}\n", HEXLOWER.encode(&pair[..32]));
+fn replace_key(folder: &Path, seed: [u8; 32]) -> io::Result<()> {
+    let text = format!("{}\n", HEXLOWER.encode(&seed));
     let path = folder.join(IPFS_KEY_FILE);
     match fs::read(&path) {
         Ok(current) if current == text.as_bytes() => return Ok(()),

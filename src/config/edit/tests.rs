@@ -3,7 +3,7 @@
 use super::*;
 
 fn edited(text: &str) -> Option<String> {
-    with_setting(text, "api", "listen", "127.0.0.1:1")
+    with_setting(text, "api", "listen", &json!("127.0.0.1:1"))
 }
 
 #[test]
@@ -14,6 +14,14 @@ fn a_setting_is_added_and_the_rest_stays() {
         (
             "api: # mine\n# why\n    expose: true\nname: a\n",
             "api: # mine\n    listen: \"127.0.0.1:1\"\n# why\n    expose: true\nname: a\n",
+        ),
+        (
+            "kubo:\n listen: a\napi:\n group: g\n listen: b # mine\n",
+            "kubo:\n listen: a\napi:\n group: g\n listen: \"127.0.0.1:1\" # mine\n",
+        ),
+        (
+            "api:\n  listen:\n  - a # one\n  # two\n  - b\n  group: g\n",
+            "api:\n  listen: \"127.0.0.1:1\" # one\n  # two\n  group: g\n",
         ),
         ("api:\r\nname: a\r\n", "api:\r\n  listen: \"127.0.0.1:1\"\r\nname: a\r\n"),
     ] {

@@ -209,7 +209,13 @@ pub(super) const LISTENERS: &[Key] = &[
         "kubo.requests",
         Form::Count(1, 1 << 20),
         "256",
-        "Kubo RPC requests in progress; more fail with E_BUSY.",
+        "Kubo RPC requests in progress; more fail with E_BUSY. Four times as many may wait for content.",
+    ),
+    key(
+        "kubo.import",
+        Form::Texts("NAME=VALUE pairs"),
+        "",
+        "Kubo's Import settings, such as CidVersion=1. They apply only to the Kubo RPC API.",
     ),
     key(
         "cluster_api.listen",

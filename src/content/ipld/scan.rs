@@ -41,12 +41,10 @@ pub(super) fn dag_cbor(block: &[u8]) -> Result<Scan, String> {
 }
 
 /// Depth is bounded by the JSON parser, at 128 levels.
-pub(super) fn dag_json(block: &[u8]) -> Result<Scan, String> {
+pub(super) fn json(block: &[u8], form: Form) -> Result<Scan, String> {
     let mut scan = Scan::default();
     let mut json = serde_json::Deserializer::from_slice(block);
-    Value { scan: &mut scan, form: Form::Json }
-        .deserialize(&mut json)
-        .map_err(|error| error.to_string())?;
+    Value { scan: &mut scan, form }.deserialize(&mut json).map_err(|error| error.to_string())?;
     json.end().map_err(|error| error.to_string())?;
     match wide_integer(block) {
         None => Ok(scan),
@@ -78,7 +76,7 @@ fn wide_integer(json: &[u8]) -> Option<&str> {
     None
 }
 
-fn after_string(mut rest: &[u8]) -> &[u8] {
+pub(super) fn after_string(mut rest: &[u8]) -> &[u8] {
     loop {
         match rest {
             [b'"', tail @ ..] => return tail,

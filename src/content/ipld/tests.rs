@@ -107,6 +107,32 @@ fn cbor_that_is_not_canonical_is_refused() {
 }
 
 #[test]
+fn strings_that_are_not_utf8_hide_no_link() {
+    let link = Cid::try_from("bafkqaaa").unwrap();
+    let block = hex("a2616162ff4161fed82a450001550000");
+    assert_eq!(links(Codec::DagCbor, &block).unwrap(), [link]);
+    assert!(decode(Codec::DagCbor, &block).is_err());
+    let shown =
+        [("a".into(), Ipld::String("\u{fffd}A".into())), ("\u{fffd}".into(), Ipld::Link(link))];
+    assert_eq!(decode_lossy(Codec::DagCbor, &block).unwrap(), Ipld::Map(shown.into()));
+    assert!(decode_lossy(Codec::DagCbor, &hex("a261fe0161ff02")).is_err(), "a key would be lost");
+    for not_canonical in
+        ["a261ff0161fe02", "a261ff0161ff02", "8261ff780141", "8261ff1800", "61ff00", "62ff"]
+    {
+        assert!(links(Codec::DagCbor, &hex(not_canonical)).is_err(), "{not_canonical}");
+    }
+}
+
+#[test]
+fn plain_codecs_have_no_links() {
+    let block = b"{\n\t\"/\": \"bafkqaaa\"\n}\n";
+    assert_eq!(encode(Codec::Json, &decode(Codec::Json, block).unwrap()).unwrap(), block);
+    let link = Ipld::List(vec![decode(Codec::DagJson, block).unwrap()]);
+    assert!(encode(Codec::Json, &link).is_err() && encode(Codec::Cbor, &link).is_err());
+    assert!(decode(Codec::Cbor, &encode(Codec::DagCbor, &link).unwrap()).is_err());
+}
+
+#[test]
 fn links_are_found_wherever_they_stand() {
     let (a, b) = (cid_v1_raw(b"a"), cid_v1_raw(b"b"));
     let inside = Cid::new_v1(Codec::Raw.code(), Multihash::wrap(IDENTITY, b"x").unwrap());

@@ -53,7 +53,7 @@ impl Serialize for Ipld {
 /// Which form links and bytes have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
-    /// The decoder marks them.
+    /// The decoder marks them, if the codec has them.
     Cbor,
     /// Maps with the key `/` mean them.
     Json,

@@ -55,6 +55,16 @@ impl Tree {
         Ok(tree)
     }
 
+    /// Changes the parameters of later edits.
+    ///
+    /// # Errors
+    /// [`MfsError::Params`].
+    pub fn set_params(&mut self, params: ImportParams) -> Result<(), MfsError> {
+        params.validate()?;
+        self.params = params;
+        Ok(())
+    }
+
     /// The root, including edits that are not flushed yet.
     pub const fn root(&self) -> Cid {
         self.root

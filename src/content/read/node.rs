@@ -29,9 +29,7 @@ impl<'a> Node<'a> {
                     .map_err(|source| ReadError::Unixfs { cid, source: Box::new(source) })?;
                 Ok(Self::DagPb(DagPbNode { links, data }))
             }
-            Some(Codec::DagCbor | Codec::DagJson | Codec::DagJose) | None => {
-                Err(ReadError::Codec { cid, codec: cid.codec() })
-            }
+            _ => Err(ReadError::Codec { cid, codec: cid.codec() }),
         }
     }
 

@@ -80,8 +80,8 @@ impl<'a> PathWalk<'a> {
                 next
             }
             Some(codec @ (Codec::DagCbor | Codec::DagJson | Codec::DagJose)) => {
-                let value =
-                    ipld::decode(codec, &block).map_err(|e| ReadError::undecodable(cid, &e))?;
+                let value = ipld::decode_lossy(codec, &block)
+                    .map_err(|e| ReadError::undecodable(cid, &e))?;
                 let keys: Vec<String> =
                     rest.iter().map(|key| String::from_utf8_lossy(key).into()).collect();
                 let (next, followed) = match ipld::follow(&value, &keys) {
@@ -98,7 +98,7 @@ impl<'a> PathWalk<'a> {
                 self.roots.extend((1..followed).map(|_| cid));
                 next
             }
-            Some(Codec::Raw) | None => return Err(self.not_found(1)),
+            Some(Codec::Raw | Codec::Cbor | Codec::Json) | None => return Err(self.not_found(1)),
         };
         self.passed.push(cid);
         self.roots.extend(self.place.is_none().then_some(next));

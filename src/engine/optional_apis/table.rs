@@ -13,12 +13,15 @@ use ipfs_kit_api_gateway::{self as gateway, TxtLookup, parse_dnslinks, parse_dom
 use ipfs_kit_api_kubo::{self as kubo, NodeConfig};
 use ipfs_kit_api_pinning::{self as pinning, is_peer_address};
 use ipfs_kit_client::{folder, login};
-use ipfs_kit_config::{ApiAddress, GatewaySettings, Settings};
+use ipfs_kit_config::{
+    ApiAddress, GatewaySettings, Settings, WELL_KNOWN_PEERS, WELL_KNOWN_ROUTERS,
+};
 use ipfs_kit_core::ops::NetworkMode;
 use ipfs_kit_http::limits::{Limiter, Limits};
 use ipfs_kit_http::{BindError, Handler, Tls, Tokens, Transport};
 use tokio_util::sync::CancellationToken;
 
+use crate::config_file::ConfigFile;
 use crate::error::EngineError;
 use crate::tls;
 
@@ -41,10 +44,12 @@ type Describe = fn(&Settings, Context) -> Result<Option<Spec>, EngineError>;
 /// Builds an API's handler, given the address that was bound.
 type BuildHandler = Box<dyn Fn(Arc<dyn Node>, &ApiAddress, Limiter) -> Result<Handler, Failure>>;
 
-pub(super) struct Context {
-    pub(super) tokens: Arc<Tokens>,
+#[derive(Clone)]
+pub(crate) struct Context {
+    pub(crate) tokens: Arc<Tokens>,
     /// An API cancels it to stop the node.
-    pub(super) shutdown: CancellationToken,
+    pub(crate) shutdown: CancellationToken,
+    pub(crate) file: ConfigFile,
 }
 
 pub(super) struct Spec {
@@ -115,7 +120,19 @@ fn kubo_spec(node: &Settings, context: Context) -> Result<Option<Spec>, EngineEr
     let settings = &node.kubo;
     let Some(address) = &settings.listen else { return Ok(None) };
     let tls = tls::load("kubo", &settings.tls_certificate, &settings.tls_key)?;
+    // A node that joins a cluster starts again with the settings of its first start.
+    let import =
+        context.file.load().map_or_else(|_| settings.import.clone(), |it| it.settings.kubo.import);
+    let config = kubo::Config::new(Box::new(context.file), &import).map_err(|reason| {
+        EngineError::ListenerSetting { section: "kubo", key: "import", reason }
+    })?;
+    // Their sockets must leave file descriptors to the block store.
+    let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    let waiting = (4 * settings.requests).min(descriptors.map_or(usize::MAX, |it| it as usize / 4));
     let options = kubo::Options {
+        settings: Arc::new(config),
+        requests: settings.requests,
+        waiting,
         origins: settings.origins.clone(),
         tokens: context.tokens,
         requires_token: settings.require_token,
@@ -123,17 +140,15 @@ fn kubo_spec(node: &Settings, context: Context) -> Result<Option<Spec>, EngineEr
         body_idle: node.api.body_idle,
         config: NodeConfig {
             directory: node.folder.display().to_string(),
-            gateway: node.gateway.listen.clone(),
-            swarm: node.ipfs.listen.clone(),
-            announce: node.ipfs.advertise.clone(),
-            bootstrap: node.ipfs.bootstrap_peers(),
+            wall_ms: || SystemClock.wall_ms(),
+            well_known: [&WELL_KNOWN_PEERS, &WELL_KNOWN_ROUTERS],
             is_offline: node.ipfs.network == NetworkMode::Off && node.gateways.is_empty(),
         },
     };
     Ok(Some(Spec {
         address: address.clone(),
         transport: Transport { sends_trailers: true, ..transport(node, tls) },
-        limits: Limits::concurrent(settings.requests),
+        limits: Limits::concurrent(settings.requests + waiting),
         bind_error: |error| listen_error("kubo", &error, Some("Kubo")),
         handler: Box::new(move |node, address, limiter| {
             Ok(kubo::handler(node, address, options.clone(), limiter))

@@ -9,7 +9,7 @@ use ipfs_kit_adapters::swarm::{RecordValidator, ServedBlocks};
 use ipfs_kit_config::IpfsSettings;
 use ipfs_kit_core::ops::NetworkMode;
 use ipfs_kit_ipfs::bitswap::{self, BlockSource};
-use ipfs_kit_ipfs::{Config, Keypair, Limits, Mode, PreSharedKey};
+use ipfs_kit_ipfs::{Config, Keypair, Limits, Mode, Multiaddr, PeerAddr, PreSharedKey};
 
 use crate::error::EngineError;
 use crate::files::read_text;
@@ -50,6 +50,15 @@ fn swarm_key(settings: &IpfsSettings) -> Result<Option<PreSharedKey>, EngineErro
     let key =
         key.and_then(|text| text.split_whitespace().collect::<Vec<_>>().join("\n").parse().ok());
     key.map(Some).ok_or_else(|| unusable("is not a swarm key in base16 format"))
+}
+
+/// Fails if [`of`] would.
+pub(crate) fn check(settings: &IpfsSettings) -> Result<(), EngineError> {
+    parse_all::<Multiaddr>("listen", &settings.listen)?;
+    parse_all::<Multiaddr>("advertise", &settings.advertise)?;
+    parse_all::<PeerAddr>("bootstrap", &settings.bootstrap_peers())?;
+    parse_all::<PeerAddr>("peering", &settings.peering)?;
+    swarm_key(settings).map(drop)
 }
 
 pub(super) fn of(

@@ -189,8 +189,9 @@ async fn swap(
     if new.segments().next().is_some() {
         let mut claim = place_shard(ctx, shard)?;
         let folder = Box::new(Folder(Manifest::folder(new)));
-        let import =
-            |events| async move { import(ctx, folder, &AddOptions::default(), &events).await };
+        let import = |events| async move {
+            import(ctx, folder, &AddOptions::default(), &events, ctx.local_caller()).await
+        };
         let (imported, flight) = unwatched(import).await?;
         lease(ctx, &imported.root).await?;
         let spec = &mut claim.placed.spec;

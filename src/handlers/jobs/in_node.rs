@@ -38,7 +38,7 @@ pub(crate) async fn run_in_node(
         let done = match kind {
             Kind::Pin => pin_input(ctx, cid, &job.work.spec).await,
             Kind::Unpin => unpin_input(ctx, cid, job).await,
-            Kind::Retrieve => export_car(ctx, cid).await.map_ok(drop).try_collect().await,
+            Kind::Retrieve => export_car(ctx, cid, ctx.local_caller()).await.map_ok(drop).try_collect().await,
             _ => ctx.ask::<ops::DagStat>(CidRequest { cid }).await.map(|dag| {
                 let (cid, blocks, bytes) = (dag.cid, dag.blocks, dag.size_bytes);
                 let line = serde_json::json!({ "path": name, "cid": cid, "blocks": blocks, "block_bytes": bytes });
@@ -55,7 +55,8 @@ async fn cid_at(ctx: &Context, path: String) -> Result<Cid, Failure> {
     if let (root, "") = split_path(&path)? {
         return Ok(root);
     }
-    let found = content_stat(ctx, PathRequest { path: path.clone() }).await?.cid;
+    let found =
+        content_stat(ctx, PathRequest { path: path.clone() }, ctx.local_caller()).await?.cid;
     found.ok_or_else(|| failure(Code::Content, format!("{path} has no valid CID")))
 }
 

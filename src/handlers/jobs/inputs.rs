@@ -177,7 +177,8 @@ async fn on_disk<T: Send + 'static>(
 impl Filling<'_> {
     async fn add(&mut self, name: &str, content: &str) -> Result<(), JobFailure> {
         let top = path_of(name)?;
-        let mut walk = walk_tree(self.ctx, content).await.map_err(classed)?;
+        let mut walk =
+            walk_tree(self.ctx, content, self.ctx.local_caller()).await.map_err(classed)?;
         while let Some(walked) = walk.try_next().await.map_err(classed)? {
             match walked {
                 Walked::Entry(entry) => self.write([&top[..], &entry.path].concat(), entry).await?,
@@ -199,7 +200,13 @@ impl Filling<'_> {
             WalkKind::Symlink { target } => return put(InputPart::Symlink(target)).await,
             WalkKind::File { bytes: Some(bytes), .. } => put(InputPart::File(bytes)).await?,
             WalkKind::File { bytes: None, .. } => {
-                let file = open_file(self.ctx, &entry.cid.to_string(), ByteRange::default()).await;
+                let file = open_file(
+                    self.ctx,
+                    &entry.cid.to_string(),
+                    ByteRange::default(),
+                    self.ctx.local_caller(),
+                )
+                .await;
                 let mut parts = file.map_err(classed)?.bytes;
                 put(InputPart::File(Bytes::new())).await?;
                 while let Some(part) = parts.try_next().await.map_err(classed)? {

@@ -99,7 +99,11 @@ impl<'a> Slot<'a> {
             }
             let roots = self.batch.work.spec.fan_out.as_ref().map(|fan_out| &fan_out.roots[..]);
             let above = if let Some([only]) = roots { only } else { &cid };
-            let found = blocks_of(self.ctx, above.clone()).boxed().await.find(wanted).await;
+            let found = blocks_of(self.ctx, above.clone(), self.ctx.local_caller())
+                .boxed()
+                .await
+                .find(wanted)
+                .await;
             self.blocks =
                 found.map_err(|error| classed(read_failure(&error)))?.into_iter().collect();
         }

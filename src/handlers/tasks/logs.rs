@@ -46,9 +46,12 @@ impl Handles<ops::TaskLogs, Caller> for Context {
                     }
                     false => error,
                 };
-                let bytes =
-                    bytes_of(open_file(self, &log.to_string(), range).await.map_err(explain)?)
-                        .await?;
+                let bytes = bytes_of(
+                    open_file(self, &log.to_string(), range, self.local_caller())
+                        .await
+                        .map_err(explain)?,
+                )
+                .await?;
                 Some(bytes).filter(|bytes| !bytes.is_empty())
             }
             (None, None) => None,

@@ -174,7 +174,7 @@ async fn expand(
 ) -> Result<(Cid, u64), Failure> {
     let (base, glob) = split_pattern(pattern)?;
     // Once, so that all items read the same version of a name.
-    let base = immutable_path(ctx, base).await?;
+    let base = immutable_path(ctx, base, ctx.local_caller()).await?;
     let base = base.as_ref();
     let (mut walk, before) = (walk_names(ctx, base).await?, paths.len());
     let text =

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeyRequest {
-    /// The key's name on this node: up to 64 letters, digits, dots, hyphens and underscores.
+    /// The key's name on this node: up to 160 bytes, without a slash or a leading dot.
     pub name: String,
 }
 

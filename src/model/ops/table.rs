@@ -25,6 +25,7 @@ use super::pin_sizes::{PinSizeList, SizesRequest};
 use super::pushes::*;
 use super::rebalance::*;
 use super::remotes::*;
+use super::services::*;
 use super::swarm::*;
 use super::users::*;
 use super::{

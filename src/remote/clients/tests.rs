@@ -24,7 +24,8 @@ impl RemoteClient for Hanging {
 async fn a_client_is_replaced_when_its_remote_or_credentials_change() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("credentials");
-    let clients = Clients::new(file.clone(), Handle::current());
+    let disk = Arc::new(ipfs_kit_store::disk::RealDisk::new(directory.path()).unwrap());
+    let clients = Clients::new(file.clone(), disk, Handle::current());
     let mut remote = Remote {
         name: "unit-test".to_owned(),
         kind: RemoteKind::Pinning,

@@ -1,15 +1,18 @@
 //! The specification's objects, with only the fields that the client uses. An optional field may be `null`.
 
+pub(super) use ipfs_kit_core::ops::ServicePinStatus as Status;
 use serde::{Deserialize, Serialize};
 
 /// The specification's `Pin`, as it is sent.
 #[derive(Serialize)]
 pub(super) struct NewPin<'a> {
     pub(super) cid: String,
+    #[serde(skip_serializing_if = "str::is_empty")]
     pub(super) name: &'a str,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) origins: Vec<String>,
-    pub(super) meta: Meta,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) meta: Option<Meta>,
 }
 
 /// The specification's `Pin`, as it is received. The CID is text, because another user's may be unsupported.
@@ -29,19 +32,6 @@ pub(super) struct Meta {
     pub(super) root: Option<String>,
 }
 
-/// The specification's `Status`.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Status {
-    Queued,
-    Pinning,
-    Pinned,
-    Failed,
-    /// Not in the specification. It must not make the rest of a listing unreadable.
-    #[serde(other)]
-    Unknown,
-}
-
 /// The specification's `PinStatus`: one request.
 #[derive(Deserialize)]
 pub(super) struct PinStatus {
@@ -51,6 +41,14 @@ pub(super) struct PinStatus {
     pub(super) created: String,
     pub(super) pin: Pin,
     pub(super) info: Option<StatusInfo>,
+    delegates: Option<Vec<String>>,
+}
+
+impl PinStatus {
+    /// At most the specification's 20.
+    pub(super) fn delegates(&self) -> Vec<String> {
+        self.delegates.iter().flatten().filter(|it| it.len() <= 512).take(20).cloned().collect()
+    }
 }
 
 /// The specification's `StatusInfo`.

@@ -5,7 +5,7 @@ use ipfs_kit_core::remote::{RemoteError, RemoteFault};
 use reqwest::{Client, Method, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
 
-use super::objects::{Failure, NewPin, PinResults, PinStatus};
+use super::objects::{Failure, NewPin, PinResults, PinStatus, Status};
 use crate::http;
 
 /// The specification's largest page.
@@ -53,19 +53,22 @@ impl Service {
         })
     }
 
-    /// One page of the requests in every status. `cids` is separated by commas.
+    /// One page of requests. `cids` is separated by commas, and an empty filter matches all.
     pub(super) async fn list(
         &self,
         cids: &str,
         name: &str,
+        statuses: &[Status],
+        limit: Option<usize>,
         before: Option<&str>,
     ) -> Result<PinResults, RemoteError> {
         let mut url = self.pins.clone();
+        let statuses =
+            Vec::from_iter(statuses.iter().map(|it| format!("{it:?}").to_lowercase())).join(",");
         url.query_pairs_mut()
-            .append_pair("cid", cids)
-            .append_pair("name", name)
-            .append_pair("status", ALL_STATUSES)
-            .append_pair("limit", &RESULTS_MAX.to_string())
+            .extend_pairs([("cid", cids), ("name", name)].into_iter().filter(|it| !it.1.is_empty()))
+            .append_pair("status", if statuses.is_empty() { ALL_STATUSES } else { &statuses })
+            .append_pair("limit", &limit.unwrap_or(RESULTS_MAX).clamp(1, RESULTS_MAX).to_string())
             .extend_pairs(before.map(|before| ("before", before)));
         let response = self.fetch(Method::GET, url).await?;
         let page: PinResults = self.parse(response).await?;
@@ -74,7 +77,7 @@ impl Service {
             let reason = format!("the service returned a page of more than {RESULTS_MAX} pins");
             return Err(RemoteError::new(RemoteFault::Endpoint, reason));
         }
-        results.iter().try_for_each(check_id)?;
+        results.iter().try_for_each(|it| check_id(&it.requestid))?;
         Ok(page)
     }
 
@@ -84,23 +87,37 @@ impl Service {
         let response = self.policy.send(request).await.map_err(http::transport_error)?;
         if REFUSALS.contains(&response.status()) {
             let error = self.failure(response).await;
-            if error.reason.contains("DUPLICATE_OBJECT") {
+            if pin.meta.is_some() && error.reason.contains("DUPLICATE_OBJECT") {
                 return Err(super::taken(&pin.cid, pin.name));
             }
             return Err(RemoteError { fault: RemoteFault::Refused, ..error });
         }
         let added: PinStatus = self.parse(response).await?;
-        check_id(&added)?;
+        check_id(&added.requestid)?;
         Ok(added)
     }
 
-    /// Removes a request that `list` or `add` has returned. It is no error if it is already gone.
-    pub(super) async fn remove(&self, id: &str) -> Result<(), RemoteError> {
+    fn url_of(&self, id: &str) -> Result<Url, RemoteError> {
+        check_id(id)?;
         let mut url = self.pins.clone();
         url.path_segments_mut()
             .map_err(|()| RemoteError::new(RemoteFault::Endpoint, "the URL is not for HTTP"))?
             .push(id);
-        let response = self.fetch(Method::DELETE, url).await?;
+        Ok(url)
+    }
+
+    pub(super) async fn get(&self, id: &str) -> Result<Option<PinStatus>, RemoteError> {
+        let response = self.fetch(Method::GET, self.url_of(id)?).await?;
+        if response.status() == StatusCode::NOT_FOUND {
+            Ok(None)
+        } else {
+            self.parse(response).await.map(Some)
+        }
+    }
+
+    /// It is no error if the request is already gone.
+    pub(super) async fn remove(&self, id: &str) -> Result<(), RemoteError> {
+        let response = self.fetch(Method::DELETE, self.url_of(id)?).await?;
         if response.status().is_success() || response.status() == StatusCode::NOT_FOUND {
             return Ok(());
         }
@@ -150,8 +167,7 @@ impl Service {
 }
 
 /// An ID becomes a segment of a path. An empty one or a dot would make a `DELETE` name `/pins` itself.
-fn check_id(request: &PinStatus) -> Result<(), RemoteError> {
-    let id = request.requestid.as_str();
+fn check_id(id: &str) -> Result<(), RemoteError> {
     if matches!(id, "" | "." | "..") || id.len() > ID_BYTES_MAX || id.contains(char::is_control) {
         let reason = "the service returned a request ID that is not valid";
         return Err(RemoteError::new(RemoteFault::Endpoint, reason));

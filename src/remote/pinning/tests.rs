@@ -16,7 +16,7 @@ use mock::{Mock, TOKEN};
 
 const NAME: &str = "offsite-0123456789abcdef";
 const DONE: Result<Registered, RemoteError> = Ok(Registered::Done { handle: String::new() });
-const PENDING: Result<Registered, RemoteError> = Ok(Registered::Pending);
+const PENDING: Result<Registered, RemoteError> = Ok(Registered::Pending { delegates: Vec::new() });
 
 fn remote(url: &str) -> Remote {
     Remote {

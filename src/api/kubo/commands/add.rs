@@ -80,13 +80,18 @@ impl Plan {
             chunker: call
                 .text("chunker")
                 .filter(|it| !matches!(*it, "" | "default"))
+                .or(call.import.chunker.as_deref())
                 .map(str::to_owned),
             preserve_mode: preserves_mode || fixed.mode.is_some(),
             preserve_mtime: preserves_mtime || fixed.mtime.is_some(),
             only_hash: call.flag("only-hash"),
             cid_version: files::cid_version(call)?,
-            raw_leaves: if has_metadata { Some(false) } else { call.choice("raw-leaves") },
-            trickle: call.flag("trickle"),
+            raw_leaves: if has_metadata {
+                Some(false)
+            } else {
+                call.choice("raw-leaves").or(call.import.raw_leaves)
+            },
+            trickle: call.choice("trickle").unwrap_or(call.import.is_trickle),
             hash: files::hash(call)?,
             inline_limit: inline_limit.filter(|_| call.flag("inline")),
             pin: call.choice("pin"),

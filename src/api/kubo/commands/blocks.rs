@@ -36,13 +36,13 @@ pub(super) async fn store(
     // Kubo does not decode a block, and ipfs-cluster sends a whole DAG under the codec of its first block. Blocks are
     // stored by multihash, so a raw one serves for every codec.
     let is_unchecked = options.input_codec.is_none() && !call.flag("pin");
-    let codec = Codec::from_name(&options.codec).filter(|_| is_unchecked);
+    let codec = super::encodings::codecs().find(|it| is_unchecked && it.1 == options.codec);
     if codec.is_some() {
         options.codec = Codec::Raw.name().to_owned();
     }
     let mut cid = call.node().put(data, options).await?.cid;
     if let Some(codec) = codec {
-        cid = ParsedCid::new_v1(codec.code(), *cid.to_cid().hash()).into();
+        cid = ParsedCid::new_v1(codec.0, *cid.to_cid().hash()).into();
     }
     if as_v0 {
         // A CIDv0 is the bare multihash.
@@ -70,7 +70,7 @@ fn put_options(call: &Call) -> Result<(PutOptions, bool), Error> {
         "cbor" => "dag-cbor",
         other => other,
     };
-    let name = call.text("mhtype").unwrap_or_default();
+    let name = call.hash("mhtype");
     let hash = Hash::from_name(name)
         .ok_or_else(|| failed(format!("unrecognized multihash function: {name}")))?;
     if call.int("mhlen").is_some_and(|length| length != -1 && length != hash.len_bytes() as i64) {
@@ -82,9 +82,6 @@ fn put_options(call: &Call) -> Result<(PutOptions, bool), Error> {
     let as_v0 = format == "v0" || (codec == "dag-pb" && call.int("version") == Some(0));
     if as_v0 && name != "sha2-256" {
         return Err(failed("only sha2-256 is allowed with CIDv0"));
-    }
-    if call.int("version").is_some_and(|version| version != i64::from(!as_v0)) {
-        return Err(failed("the option \"version\" must be 1, or 0 for a dag-pb block"));
     }
     Ok((
         PutOptions {

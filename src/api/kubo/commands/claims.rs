@@ -2,7 +2,8 @@
 //!
 //! A standalone node has no claims, but one pin for a CID, which all interfaces share.
 
-use ipfs_kit_interface::Failure;
+use ipfs_kit_content::cid::empty_directory;
+use ipfs_kit_interface::{Failure, PutOptions};
 use ipfs_kit_model::claim::kubo::{self, UNNAMED, pin_name};
 use ipfs_kit_model::claim::{Owner, Source};
 use ipfs_kit_model::error_code::Code;
@@ -68,6 +69,22 @@ pub(super) async fn own(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
     Ok(claims.map(|claim| Own { name: Some(claim.name), is_direct: claim.direct }).collect())
 }
 
+/// Sees to it that the holders of a new pin need no source that the caller does not expect.
+pub(super) async fn prepare(call: &Call, cid: &Cid, direct: bool) -> Result<(), Error> {
+    if let Some(block) = empty_directory(&cid.to_cid()) {
+        // Reads find it even if no member stores it.
+        let options = PutOptions {
+            input_codec: None,
+            codec: "raw".into(),
+            hash: "sha2-256".into(),
+            pin: false,
+            lease: true,
+        };
+        call.node().put(block, options).await?;
+    }
+    if call.is_offline() && !direct { call.check_complete(cid).await } else { Ok(()) }
+}
+
 /// Makes or updates the caller's claim, and waits for its minimum number of replicas.
 pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Result<(), Error> {
     if direct
@@ -77,6 +94,7 @@ pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Res
     {
         return Err(failed(format!("{cid} already pinned recursively")));
     }
+    prepare(call, cid, direct).await?;
     let request = PinAddRequest {
         name: name.to_owned(),
         direct,

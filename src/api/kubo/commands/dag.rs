@@ -1,6 +1,6 @@
 //! `dag/*`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::TryStreamExt;
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
@@ -33,7 +33,7 @@ pub(crate) async fn put(call: Call) -> Outcome {
     let options = PutOptions {
         input_codec: Some(text("input-codec")),
         codec: text("store-codec"),
-        hash: text("hash"),
+        hash: call.hash("hash").to_owned(),
         pin: false,
         lease: call.flag("pin"),
     };
@@ -65,15 +65,29 @@ pub(crate) async fn export(call: Call) -> Outcome {
 pub(crate) async fn import(call: Call) -> Outcome {
     let mut upload = call.upload()?;
     let name = claims::claim_name("")?;
-    let (mut roots, mut blocks, mut bytes) = (BTreeSet::new(), 0u64, 0u64);
+    let (mut roots, mut blocks, mut bytes) = (BTreeMap::new(), 0u64, 0u64);
     while upload.next_file().await? {
         let imported = import_one(&call, &mut upload, &name).await?;
-        roots.extend(imported.roots.into_iter().filter(|root| root.pinned).map(|root| root.cid));
+        roots.extend(
+            imported
+                .roots
+                .into_iter()
+                .filter(|_| call.flag("pin-roots"))
+                .map(|root| (root.cid, root.pinned)),
+        );
         (blocks, bytes) = (blocks + imported.blocks, bytes + imported.bytes);
     }
     let mut lines = Vec::new();
-    for root in &roots {
-        lines.push(json!({ "Root": { "Cid": link(root), "PinErrorMsg": "" } }));
+    for (root, is_pinned) in &roots {
+        // A later CAR, or another member, may have had the missing blocks.
+        let pin = async {
+            call.check_complete(root).await?;
+            claims::pin(&call, root, &name, false).await
+        };
+        let error = if *is_pinned { None } else { pin.await.err().map(|it| it.to_string()) };
+        lines.push(
+            json!({ "Root": { "Cid": link(root), "PinErrorMsg": error.unwrap_or_default() } }),
+        );
     }
     if call.flag("stats") {
         lines.push(json!({ "Stats": { "BlockCount": blocks, "BlockBytesCount": bytes } }));

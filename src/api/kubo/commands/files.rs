@@ -63,7 +63,7 @@ fn of_file(error: Error, path: &str) -> Error {
 
 pub(super) fn cid_version(call: &Call) -> Result<Option<u8>, Error> {
     match call.int("cid-version") {
-        None => Ok(None),
+        None => Ok(call.import.cid_version),
         Some(version @ 0..=1) => Ok(Some(version as u8)),
         Some(version) => Err(failed(format!("unknown CID version: {version}"))),
     }
@@ -74,7 +74,7 @@ pub(super) fn hash(call: &Call) -> Result<Option<String>, Error> {
         Some(name) if Hash::from_name(&name).is_none() => {
             Err(failed(format!("unrecognized hash function: {name:?}")))
         }
-        name => Ok(name),
+        name => Ok(name.or_else(|| call.import.hash.clone())),
     }
 }
 
@@ -87,9 +87,9 @@ pub(super) fn nanoseconds(call: &Call) -> Result<Option<u32>, Error> {
 }
 
 async fn stat_of(call: &Call, path: &str) -> Result<FileStat, Error> {
-    call.run::<ops::FilesStat>(FilesPathRequest { path: path.to_owned() })
-        .await
-        .map_err(in_kubo_words)
+    let found =
+        api::run::<ops::FilesStat>(call.node(), FilesPathRequest { path: path.to_owned() }).await;
+    found.map_err(|it| below_file(&it, path, false).unwrap_or_else(|| in_kubo_words(it.into())))
 }
 
 /// The first argument, or the root if there is none.
@@ -197,7 +197,7 @@ pub(crate) async fn write(call: Call) -> Outcome {
         create: call.flag("create"),
         parents: call.flag("parents"),
         truncate: call.flag("truncate"),
-        raw_leaves: call.choice("raw-leaves"),
+        raw_leaves: call.choice("raw-leaves").or(call.import.raw_leaves),
         cid_version: cid_version(&call)?,
         hash: hash(&call)?,
     };
@@ -245,6 +245,9 @@ pub(crate) async fn mkdir(call: Call) -> Outcome {
     };
     match call.run::<ops::FilesMkdir>(request).await {
         Ok(_) => Ok(Reply::Empty),
+        Err(error) if says(&error, " already exists") && call.argument(0) == "/" => {
+            Err(failed("cannot create directory '/': Already exists"))
+        }
         Err(error) if says(&error, " already exists") => Err(failed("file already exists")),
         Err(error) => Err(in_kubo_words(error)),
     }
@@ -257,6 +260,9 @@ pub(crate) async fn cp(call: Call) -> Outcome {
         to.push_str(from.rsplit('/').next().unwrap_or_default());
     }
     let from = if from.is_empty() { "/".to_owned() } else { from };
+    if call.is_offline() && from.starts_with("/ipfs/") {
+        call.check_complete(&call.resolve_text(&from).await?).await?;
+    }
     let (parents, force) = (call.flag("parents"), call.flag("force"));
     let request = FilesCpRequest {
         from: from.clone(),

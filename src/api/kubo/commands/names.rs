@@ -1,13 +1,14 @@
 //! `key/*`, `name/*`, and the IPNS records of `routing/get` and `routing/put`.
 
 use data_encoding::BASE64;
-use ipfs_kit_content::ipns::key::MAX_KEY_LEN_BYTES;
-use ipfs_kit_content::ipns::{MAX_RECORD_LEN_BYTES, Name};
+use ipfs_kit_content::ipns::key::{MAX_KEY_LEN_BYTES, PrivateKey};
+use ipfs_kit_content::ipns::{MAX_RECORD_LEN_BYTES, Name, Record};
 use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::ops::{
     self, IpnsKey, KeyImportRequest, KeyRenameRequest, KeyRequest, NameImportRequest, NameInfo,
     NamePublishRequest, NameRequest, Nothing,
 };
+use rsa::pkcs1::EncodeRsaPrivateKey;
 use serde_json::{Value, json};
 
 use crate::call::Call;
@@ -37,16 +38,44 @@ fn key_name(name: &str, verb: &str) -> Result<String, Error> {
 }
 
 fn if_exists(error: Error, name: &str) -> Error {
-    if error.is(Code::Conflict) {
+    // Otherwise the same key is stored under another name.
+    if error.is(Code::Conflict) && error.to_string().contains(&format!("{name:?}")) {
         failed(format!("key with name '{name}' already exists"))
     } else {
         error
     }
 }
 
+/// A new RSA key in base64. Only Kubo's clients ask for one.
+async fn rsa_key(call: &Call) -> Result<String, Error> {
+    let bits @ (2048 | 3072 | 4096) = call.int("size").filter(|it| *it != -1).unwrap_or(2048)
+    else {
+        return Err(failed("an RSA key must have 2048, 3072 or 4096 bits"));
+    };
+    // It takes seconds, so the caller's rights are checked first.
+    call.run::<ops::KeyLs>(Nothing {}).await?;
+    let generate = move || {
+        let key = rsa::PrivateKey::new(&mut getrandom::SysRng, bits as usize).ok()?;
+        Some(BASE64.encode(
+            &PrivateKey::from_pkcs1(key.to_pkcs1_der().ok()?.as_bytes()).ok()?.to_protobuf(),
+        ))
+    };
+    tokio::task::spawn_blocking(generate)
+        .await
+        .ok()
+        .flatten()
+        .ok_or_else(|| failed("the RSA key could not be generated"))
+}
+
 pub(crate) async fn key_gen(call: Call) -> Outcome {
     let (style, name) = (style(&call)?, key_name(call.argument(0), "create")?);
-    let key = call.run::<ops::KeyGen>(KeyRequest { name }).await;
+    let key = match call.text("type").unwrap_or_default().to_ascii_lowercase().as_str() {
+        "ed25519" => call.run::<ops::KeyGen>(KeyRequest { name }).await,
+        "rsa" => {
+            call.run::<ops::KeyImport>(KeyImportRequest { name, key: rsa_key(&call).await? }).await
+        }
+        other => return Err(failed(format!("unrecognized key type: {other}"))),
+    };
     Ok(Reply::Value(key_value(&key.map_err(|error| if_exists(error, call.argument(0)))?, style)))
 }
 
@@ -163,23 +192,49 @@ pub(crate) async fn resolve(call: Call) -> Outcome {
     };
     let path =
         ContentPath::parse(&format!("/ipns/{}", name.strip_prefix("/ipns/").unwrap_or(&name)))?;
-    let resolved = match call.flag("recursive") {
-        true => call.resolve_name(path.text(), call.flag("nocache")).await?,
-        false => resolve_once(&call, &path).await?,
-    };
-    Ok(Reply::Value(json!({ "Path": resolved })))
+    match call.resolve_name(&path, call.flag("recursive")).await {
+        // This is how WebUI asks whether a key was ever published, and an error would hide all its keys.
+        Err(error) if error.is(Code::NotFound) && call.flag("stream") && call.is_offline() => {
+            Ok(Reply::values([]))
+        }
+        resolved => Ok(Reply::Value(json!({ "Path": resolved? }))),
+    }
 }
 
-/// What the name at the root of a path points to, even if that is another name.
-pub(super) async fn resolve_once(call: &Call, path: &ContentPath) -> Result<String, Error> {
-    if Name::parse(&path.root).is_none() {
-        return Err(failed(
-            "this node does not support the option \"recursive\" with false for DNSLink",
-        ));
+pub(crate) async fn pubsub_state(_: Call) -> Outcome {
+    Ok(Reply::Value(json!({ "Enabled": false })))
+}
+
+pub(crate) async fn inspect(call: Call) -> Outcome {
+    let encoded = call.upload()?.only_file("the record", MAX_RECORD_LEN_BYTES).await?;
+    let record = Record::decode(&encoded)
+        .map_err(|error| failed(format!("record is malformed: {error}")))?;
+    let expires = formats::time(
+        Some((record.expires_ms / 1000) as i64),
+        Some((record.expires_ms % 1000) as u32 * 1_000_000),
+    );
+    let mut value = json!({
+        "Entry": {
+            "Value": String::from_utf8_lossy(&record.value),
+            "ValidityType": 0,
+            "Validity": expires,
+            "Sequence": record.sequence,
+            "TTL": record.ttl_ms * 1_000_000,
+        },
+        "PbSize": encoded.len(),
+        // The first field of version 1 is the value.
+        "SignatureType": if encoded.starts_with(b"\x0a") { "V1+V2" } else { "V2" },
+        "HexDump": if call.flag("dump") { data_encoding::HEXLOWER.encode(&encoded) } else { String::new() },
+    });
+    if let Some(text) = call.text("verify") {
+        let name = Name::parse(text.trim_start_matches("/ipns/"))
+            .ok_or_else(|| failed("invalid IPNS name"))?;
+        let expired = (record.expires_ms <= (call.shared.config.wall_ms)())
+            .then(|| "record is expired".to_owned());
+        let reason = Record::verified(&name, &encoded).err().map(|it| it.to_string()).or(expired);
+        value["Validation"] = json!({ "Valid": reason.is_none(), "Reason": reason.unwrap_or_default(), "Name": name.to_string() });
     }
-    let found = lookup(call, &path.root).await;
-    let record = found.map_err(|error| failed(format!("could not resolve name: {error}")))?;
-    Ok(path.names.iter().fold(record.value, |path, name| path + "/" + name))
+    Ok(Reply::Value(value))
 }
 
 async fn lookup(call: &Call, name: &str) -> Result<NameInfo, Error> {

@@ -33,7 +33,11 @@ const PROVIDERS_MAX: usize = 100;
 const SAMPLE: Duration = Duration::from_millis(100);
 
 async fn connected(call: &Call) -> Result<Vec<SwarmPeer>, Error> {
-    Ok(call.run::<ops::SwarmPeers>(Nothing {}).await?.items)
+    match call.run::<ops::SwarmPeers>(Nothing {}).await {
+        // With the network off there are none. WebUI and Companion would take an error for a node that is down.
+        Err(error) if error.is(Code::NotRunning) => Ok(Vec::new()),
+        peers => Ok(peers?.items),
+    }
 }
 
 /// A multiaddr without the peer ID at its end.
@@ -113,8 +117,10 @@ pub(crate) async fn peers(call: Call) -> Outcome {
 
 pub(crate) async fn addrs(call: Call) -> Outcome {
     let peers = connected(&call).await?;
-    let addresses: BTreeMap<&str, [&str; 1]> =
-        peers.iter().map(|it| (it.peer.as_str(), [transport(&it.addr, &it.peer)])).collect();
+    let own = call.run::<ops::Id>(Nothing {}).await?;
+    let mut addresses =
+        BTreeMap::from_iter(peers.iter().map(|it| (&it.peer, vec![transport(&it.addr, &it.peer)])));
+    addresses.insert(&own.id, own.addrs.iter().map(|it| transport(it, &own.id)).collect());
     Ok(Reply::Value(json!({ "Addrs": addresses })))
 }
 
@@ -145,6 +151,7 @@ pub(crate) async fn connect(call: Call) -> Outcome {
     for address in &call.arguments {
         let (request, id) = peer_address(address);
         let found = call.run::<ops::SwarmConnect>(request).await;
+        let id = Name::parse(id).map_or(address.as_str(), |_| id);
         let found = found.map_err(|error| failed(format!("connect {id} failure: {error}")))?;
         lines.push(format!("connect {} success", found.peer));
     }

@@ -1,9 +1,8 @@
-//! The node itself: `version`, `commands`, `config`, `bootstrap/list` and `repo/*`.
+//! The node itself: `version`, `commands`, `diag/sys` and `repo/*`.
 
 use std::collections::BTreeSet;
 
 use futures_util::TryStreamExt;
-use ipfs_kit_client::address::{ApiAddress, Host};
 use ipfs_kit_interface::VerifyLine;
 use ipfs_kit_model::ops::{self, Nothing};
 use serde_json::{Value, json};
@@ -52,56 +51,17 @@ fn command_tree(table: &[Command], name: &str, path: &str) -> Value {
     json!({ "Name": name, "Subcommands": subcommands, "Options": options })
 }
 
-fn multiaddr(address: &ApiAddress) -> String {
-    let address = match address {
-        ApiAddress::Unix(path) => return format!("/unix{}", path.display()),
-        ApiAddress::Tcp(address) => address,
-    };
-    match &address.host {
-        Host::Ip(ip) if ip.is_ipv4() => format!("/ip4/{ip}/tcp/{}", address.port),
-        Host::Ip(ip) => format!("/ip6/{ip}/tcp/{}", address.port),
-        Host::Dns(name) => format!("/dns/{name}/tcp/{}", address.port),
-    }
-}
-
-/// The settings that have a counterpart in Kubo's configuration.
-async fn config_of(call: &Call) -> Value {
-    let config = &call.shared.config;
-    let mut value = json!({
-        "Addresses": {
-            "API": multiaddr(&call.shared.address),
-            "Gateway": config.gateway.as_ref().map(multiaddr).unwrap_or_default(),
-            "Swarm": config.swarm,
-            "AppendAnnounce": config.announce,
-        },
-        "Bootstrap": config.bootstrap,
-    });
-    // A node that is not on the IPFS network has no identity there.
-    if let Ok(info) = call.run::<ops::Id>(Nothing {}).await {
-        value["Identity"] = json!({ "PeerID": info.id });
-    }
-    value
-}
-
-pub(crate) async fn config_show(call: Call) -> Outcome {
-    Ok(Reply::Value(config_of(&call).await))
-}
-
-pub(crate) async fn config(call: Call) -> Outcome {
-    if call.arguments.len() > 1 {
-        return Err(failed(
-            "the configuration is read-only here; change the node's settings and restart it",
-        ));
-    }
-    let (key, config) = (call.argument(0), config_of(&call).await);
-    let value = key.split('.').try_fold(&config, |value, name| value.get(name));
-    let value =
-        value.ok_or_else(|| failed(format!("failed to get config value: \"{key} not found\"")))?;
-    Ok(Reply::Value(json!({ "Key": key, "Value": value })))
-}
-
-pub(crate) async fn bootstrap(call: Call) -> Outcome {
-    Ok(Reply::Value(json!({ "Peers": call.shared.config.bootstrap })))
+pub(crate) async fn system(call: Call) -> Outcome {
+    let store = call.run::<ops::StoreStat>(Nothing {}).await?;
+    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+    Ok(Reply::Value(json!({
+        "diskinfo": { "free_space": store.free_bytes },
+        "environment": { "IPFS_PATH": call.shared.config.directory },
+        "ipfs_commit": PROGRAM,
+        "ipfs_version": KUBO_VERSION,
+        "net": { "online": !call.shared.config.is_offline },
+        "runtime": { "arch": std::env::consts::ARCH, "os": std::env::consts::OS, "numcpu": cpus },
+    })))
 }
 
 pub(crate) async fn repo_stat(call: Call) -> Outcome {

@@ -85,6 +85,7 @@ pub(crate) async fn update(call: Call) -> Outcome {
             return Err(failed("'to' cid was already recursively pinned"));
         }
         call.block(&to).await?;
+        claims::prepare(&call, &to, false).await?;
         let request = PinUpdateRequest {
             from: from.clone(),
             to: to.clone(),

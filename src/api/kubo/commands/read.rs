@@ -20,7 +20,6 @@ use ipfs_kit_model::ops::{self, ContentInfo, PathRequest, RefsOptions};
 use ipfs_kit_model::pin::ContentKind;
 use serde_json::{Value, json};
 
-use super::names;
 use crate::call::Call;
 use crate::error::{Error, failed};
 use crate::formats::{self, CidStyle};
@@ -28,14 +27,14 @@ use crate::paths::{ContentPath, unescaped};
 use crate::reply::{self, Chunks, Lines, Outcome, Reply, TEXT};
 
 async fn stat(call: &Call, path: &ContentPath) -> Result<ContentInfo, Error> {
-    match call.run::<ops::ContentStat>(PathRequest { path: path.escaped() }).await {
+    match call.run::<ops::ContentStat>(PathRequest { path: call.unixfs_path(path).await? }).await {
         Ok(info) => Ok(info),
         Err(error) => Err(call.explain(path, error).await),
     }
 }
 
 async fn open(call: &Call, path: &ContentPath, range: ByteRange) -> Result<OpenFile, Error> {
-    let failure = match call.node().cat(path.escaped(), range).await {
+    let failure = match call.node().cat(call.unixfs_path(path).await?, range).await {
         Ok(file) => return Ok(file),
         Err(failure) => failure,
     };
@@ -70,7 +69,7 @@ pub(crate) async fn cat(call: Call) -> Outcome {
             None => first = Some(file.bytes),
             // The name may have another target by then.
             Some(_) if path.namespace == "ipns" => others.push((file.cid.to_string(), range)),
-            Some(_) => others.push((path.escaped(), range)),
+            Some(_) => others.push((call.unixfs_path(&path).await?, range)),
         }
     }
     let node = call.node;
@@ -90,7 +89,7 @@ pub(crate) async fn get(call: Call) -> Outcome {
     let path = ContentPath::parse(call.argument(0))?;
     let root = stat(&call, &path).await?;
     let chunks = if level.is_none() || call.flag("archive") {
-        tar(&call, &path)
+        tar(&call, &path, call.unixfs_path(&path).await?)
     } else if root.kind == ContentKind::File {
         open(&call, &path, ByteRange::default()).await?.bytes.map_err(Error::Node).boxed()
     } else {
@@ -107,9 +106,9 @@ pub(crate) async fn get(call: Call) -> Outcome {
     })
 }
 
-fn tar(call: &Call, path: &ContentPath) -> Chunks {
+fn tar(call: &Call, path: &ContentPath, resolved: String) -> Chunks {
     let root_name = path.names.last().unwrap_or(&path.root).clone().into_bytes();
-    let (node, entries) = (Arc::clone(&call.node), call.node().walk(path.escaped()));
+    let (node, entries) = (Arc::clone(&call.node), call.node().walk(resolved));
     let (sender, receiver) = pipe();
     let writing = async move {
         let left_out =
@@ -166,7 +165,7 @@ async fn ls_one(call: &Call, text: &str, out: &Lines) -> Result<Vec<Value>, Erro
     let resolves = call.flag("resolve-type") || call.flag("size");
     let root = stat(call, &path).await?;
     let mut entries = match root.kind {
-        ContentKind::Directory => call.node().list(path.escaped(), !resolves),
+        ContentKind::Directory => call.node().list(call.unixfs_path(&path).await?, !resolves),
         _ => chunks_of(call, &path, root).await?,
     };
     let mut links = Vec::new();
@@ -188,7 +187,7 @@ async fn chunks_of(
     path: &ContentPath,
     file: ContentInfo,
 ) -> Result<Items<ContentInfo>, Error> {
-    let options = RefsOptions { path: path.escaped(), ..RefsOptions::default() };
+    let options = RefsOptions { path: call.unixfs_path(path).await?, ..RefsOptions::default() };
     let links = api::open::<ops::Refs>(call.node(), options).await?;
     let unknown = ContentInfo {
         kind: ContentKind::Unknown,
@@ -302,7 +301,7 @@ pub(crate) async fn resolve(call: Call) -> Outcome {
     let path = ContentPath::parse(call.argument(0))?;
     let is_name = path.namespace == "ipns";
     if is_name && !call.flag("recursive") {
-        return Ok(Reply::Value(json!({ "Path": names::resolve_once(&call, &path).await? })));
+        return Ok(Reply::Value(json!({ "Path": call.resolve_name(&path, false).await? })));
     }
     let (cid, names) = call.resolve(&path).await?;
     // Unless the caller chooses, the result is written like the root.

@@ -207,6 +207,10 @@ impl Node for Fake {
     }
 
     /// The token of all ones belongs to a user who has no claims.
+    fn with_options(self: Arc<Self>, _: ipfs_kit_interface::CallOptions) -> Arc<dyn Node> {
+        self
+    }
+
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure> {
         match credential {
             Credential::Token(secret) if secret.0 == [1; 32] => Ok(Arc::new(Self::default())),

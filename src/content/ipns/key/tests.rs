@@ -49,8 +49,8 @@ fn a_signed_record_verifies_and_has_the_version_1_fields() {
     let encoded = key().sign(&record()).unwrap();
     assert_eq!(Record::verified(&key().name(), &encoded), Ok(record()));
     let message = Message::decode(&encoded, "record").unwrap();
-    let signature = key().pair.sign(b"/ipfs/bafkqaaa2100-01-01T00:00:00.123ZEOL");
-    assert_eq!(message.bytes[2], signature.as_ref());
+    let signature = key().signature(b"/ipfs/bafkqaaa2100-01-01T00:00:00.123ZEOL").unwrap();
+    assert_eq!(message.bytes[2], signature);
 }
 
 #[test]

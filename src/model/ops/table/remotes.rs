@@ -29,6 +29,9 @@ macro_rules! rows {
                 /// list the remotes
                 RemoteLs = "remote.ls" [Everyone, Node, Master] Admin:
                     Nothing => RemoteList, "{}";
+                /// make a holder dial a pinning service, and announce the roots that it waits for
+                RemoteOffer = "remote.offer" [Members, Cluster, Any, Internal]:
+                    RemoteOfferRequest => Nothing, r#"{"cids":[],"delegates":[]}"#;
                 /// show a holder's addresses on the IPFS network, for a pinning service
                 RemoteOrigins = "remote.origins" [Members, Cluster, Any, Internal]:
                     Nothing => SwarmInfo, "{}";
@@ -59,6 +62,27 @@ macro_rules! rows {
                 /// read a remote's packs and verify every block (paginated)
                 RemoteVerify = "remote.verify" [Everyone, Node, Leader] Admin:
                     RemoteVerifyRequest => RemoteVerified, REMOTE;
+                /// add a pinning service as a remote, and store its token on this node
+                ServiceAdd = "service.add" [Everyone, Node, Local, Internal] Admin:
+                    ServiceAddRequest => Remote, r#"{"name":"offsite","url":"https://pins.example","token":"secret"}"#;
+                /// list the remotes that are pinning services
+                ServiceLs = "service.ls" [Everyone, Node, Local] Local:
+                    Nothing => RemoteList, "{}";
+                /// ask a pinning service to pin a root, without a claim
+                ServicePinAdd = "service.pin.add" [Everyone, Node, Local] Local:
+                    ServicePinAddRequest => ServicePin, r#"{"service":"offsite","cid":"bafkqaaa"}"#;
+                /// list the pins at a service that no cluster maintains (paginated)
+                ServicePinLs = "service.pin.ls" [Everyone, Node, Local] Local:
+                    ServicePinLsRequest => ServicePinPage, r#"{"service":"offsite"}"#;
+                /// remove a pin at a service that no cluster maintains
+                ServicePinRm = "service.pin.rm" [Everyone, Node, Local] Local:
+                    ServicePinRequest => Nothing, r#"{"service":"offsite","id":"1"}"#;
+                /// show a pin at a service that no cluster maintains
+                ServicePinShow = "service.pin.show" [Everyone, Node, Local] Local:
+                    ServicePinRequest => ServicePin, r#"{"service":"offsite","id":"1"}"#;
+                /// remove a pinning service, and its token on this node
+                ServiceRm = "service.rm" [Everyone, Node, Local, Internal] Admin:
+                    RemoteRequest => Remote, REMOTE;
             }
             streamed {}
         }

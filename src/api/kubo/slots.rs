@@ -1,0 +1,75 @@
+//! Limits the requests in progress. Those that only wait for content are counted apart, so that they block no others.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::Response;
+use http_body_util::BodyExt;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+
+use crate::error::Error;
+
+/// A request for content that has no response after this time is waiting for it.
+const WAITING_AFTER: Duration = Duration::from_millis(200);
+/// How long a new request waits for a slot.
+const QUEUE_TIME: Duration = Duration::from_secs(2);
+
+pub(crate) struct Slots {
+    working: Arc<Semaphore>,
+    waiting: Arc<Semaphore>,
+}
+
+fn busy(what: &str) -> Error {
+    Failure::new(Code::Busy, format!("the server has too many requests {what}"))
+        .hint("try again, or raise kubo.requests")
+        .into()
+}
+
+impl Slots {
+    pub(crate) fn new(working: usize, waiting: usize) -> Self {
+        Self {
+            working: Arc::new(Semaphore::new(working)),
+            waiting: Arc::new(Semaphore::new(waiting)),
+        }
+    }
+
+    pub(crate) async fn take(&self) -> Result<OwnedSemaphorePermit, Error> {
+        let slot = timeout(QUEUE_TIME, Arc::clone(&self.working).acquire_owned()).await;
+        slot.ok().and_then(Result::ok).ok_or_else(|| busy("in progress"))
+    }
+
+    /// Holds a slot until the response's body ends.
+    pub(crate) async fn hold(
+        &self,
+        mut slot: OwnedSemaphorePermit,
+        may_wait: bool,
+        answer: impl Future<Output = Result<Response, Error>>,
+    ) -> Result<Response, Error> {
+        let mut answer = pin!(answer);
+        let response = match timeout(WAITING_AFTER, &mut answer).await {
+            Ok(response) => response?,
+            Err(_) if !may_wait => answer.await?,
+            Err(_) => {
+                slot = Arc::clone(&self.waiting)
+                    .try_acquire_owned()
+                    .map_err(|_| busy("that wait for content"))?;
+                let response = answer.await?;
+                // Downloads read ahead, and so need much more memory.
+                if response.headers().contains_key("x-stream-output") {
+                    slot = self.take().await?;
+                }
+                response
+            }
+        };
+        let holding = move |error| {
+            let _slot = &slot;
+            error
+        };
+        Ok(response.map(|body| Body::new(body.map_err(holding))))
+    }
+}

@@ -1,0 +1,127 @@
+//! Changes the configuration file, if it is the node's own.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_api_kubo::{SettingValues, SettingsFile};
+use ipfs_kit_config::{self as config, ConfigError, Loaded, Origin, Sources};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_store::disk::Disk;
+use ipfs_kit_store::files::{read_bounded, write_atomic};
+
+use crate::swarm;
+
+type Reason = Box<dyn std::error::Error>;
+
+/// Replaces the file's text with what `edit` makes of it. `disk` is the data directory.
+pub(crate) fn rewrite(
+    loaded: &Loaded,
+    disk: &dyn Disk,
+    edit: impl FnOnce(&Path, String) -> Result<String, Reason>,
+) -> Result<(), Reason> {
+    let folder = &loaded.settings.folder;
+    let path = loaded.file.clone().unwrap_or_else(|| folder.join(config::FILE_NAME));
+    let name = path.file_name().and_then(|name| name.to_str());
+    let name =
+        name.filter(|_| path.parent() == Some(folder)).ok_or("it is outside the data directory")?;
+    let before = loaded.file.as_ref().map(std::fs::symlink_metadata).transpose()?;
+    let is_own = |file: &Metadata| {
+        file.is_file()
+            && file.uid() == rustix::process::geteuid().as_raw()
+            && !file.permissions().readonly()
+    };
+    if !before.as_ref().is_none_or(is_own) {
+        return Err("it is a link, read-only, or another user's".into());
+    }
+    let old = String::from_utf8(
+        read_bounded(disk, name, config::FILE_LEN_BYTES_MAX)?.unwrap_or_default(),
+    )?;
+    write_atomic(disk, name, edit(&path, old)?.as_bytes())?;
+    if let Some(before) = before {
+        // The new file is private. If it stays so, the node can still read it.
+        let _ = std::os::unix::fs::chown(&path, None, Some(before.gid()))
+            .and_then(|()| std::fs::set_permissions(&path, before.permissions()));
+    }
+    Ok(())
+}
+
+/// The file of a running node.
+#[derive(Clone)]
+pub(crate) struct ConfigFile {
+    pub(crate) sources: Sources,
+    pub(crate) disk: Arc<dyn Disk>,
+}
+
+fn describe(error: &ConfigError) -> String {
+    match error {
+        ConfigError::Invalid { problems } => {
+            Vec::from_iter(problems.iter().map(ToString::to_string)).join("; ")
+        }
+        other => with_causes(other),
+    }
+}
+
+impl ConfigFile {
+    pub(crate) fn load(&self) -> Result<Loaded, Failure> {
+        config::load(&self.sources).map_err(|it| {
+            Failure::new(Code::Config, describe(&it)).hint("correct the configuration file")
+        })
+    }
+
+    /// Fails unless the next start would accept the new text, and use its values.
+    fn edited(
+        &self,
+        loaded: &Loaded,
+        changes: &SettingValues,
+        path: &Path,
+        mut text: String,
+    ) -> Result<String, Reason> {
+        for entry in &loaded.entries {
+            let (key, origin) = (entry.key.path, &entry.origin);
+            let Some((value, (section, name))) = changes.get(key).zip(key.split_once('.')) else {
+                continue;
+            };
+            let value = match entry.key.default {
+                config::keys::DefaultValue::Text(default) if value.is_null() => {
+                    entry.key.form.read_text(default)
+                }
+                _ => entry.key.form.read(value),
+            };
+            let value = value.map_err(|reason| format!("{key}: {reason}"))?;
+            if value == entry.value {
+                continue;
+            }
+            if matches!(origin, Origin::Environment { .. } | Origin::Flag { .. }) {
+                return Err(format!("{key} is set by the {origin}").into());
+            }
+            text = config::with_setting(&text, section, name, &value)
+                .ok_or(format!("its {section} section is not in block style"))?;
+        }
+        let edited = config::load_edited(&self.sources, path, &text).map_err(|it| describe(&it))?;
+        swarm::check(&edited.settings.ipfs)?;
+        Ok(text)
+    }
+}
+
+impl SettingsFile for ConfigFile {
+    fn read(&self) -> Result<SettingValues, Failure> {
+        Ok(self.load()?.entries.into_iter().map(|it| (it.key.path, it.value)).collect())
+    }
+
+    fn write(&self, changes: &SettingValues) -> Result<(), Failure> {
+        let loaded = self.load()?;
+        rewrite(&loaded, &*self.disk, |path, text| self.edited(&loaded, changes, path, text))
+            .map_err(|reason| {
+                Failure::new(
+                    Code::Config,
+                    format!("the configuration file was not changed: {}", with_causes(&*reason)),
+                )
+            })?;
+        tracing::info!(?changes, "a client of the Kubo RPC API has changed the configuration file");
+        Ok(())
+    }
+}
