@@ -13,5 +13,7 @@ mod ini;
 mod pinning;
 pub mod s3;
 mod storacha;
+#[cfg(feature = "testkit")]
+pub mod testkit;
 
 pub use clients::{Clients, TOKENS_DIR};

@@ -14,8 +14,8 @@ use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 
 use crate::credentials::Credentials;
 
-mod objects;
-mod service;
+pub(crate) mod objects;
+pub(crate) mod service;
 #[cfg(test)]
 mod tests;
 

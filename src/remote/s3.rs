@@ -31,6 +31,8 @@ mod keys;
 mod options;
 mod responses;
 mod store;
+#[cfg(feature = "testkit")]
+pub mod testkit;
 #[cfg(test)]
 mod tests;
 

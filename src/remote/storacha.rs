@@ -32,6 +32,8 @@ mod delegation;
 mod index;
 mod key;
 mod receipt;
+#[cfg(feature = "testkit")]
+pub mod testkit;
 #[cfg(test)]
 mod tests;
 mod transport;

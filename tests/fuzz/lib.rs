@@ -16,6 +16,12 @@ mod consensus;
 mod content;
 #[path = "targets/core.rs"]
 mod core;
+#[cfg(feature = "http")]
+#[path = "targets/gateway.rs"]
+mod gateway;
+#[cfg(feature = "http")]
+#[path = "targets/gateway_node.rs"]
+mod gateway_node;
 #[cfg(feature = "program")]
 #[path = "targets/index.rs"]
 mod index;
@@ -35,6 +41,9 @@ mod pack;
 #[cfg(feature = "program")]
 #[path = "targets/program.rs"]
 mod program;
+#[cfg(feature = "http")]
+#[path = "targets/remote.rs"]
+mod remote;
 #[cfg(feature = "program")]
 #[path = "targets/routing.rs"]
 mod routing;
@@ -84,6 +93,8 @@ pub const TARGETS: &[Target] = &[
     target("deny_rule", names::rule, names::rule_seeds),
     #[cfg(feature = "program")]
     target("frames", net::frames, net::frames_seeds),
+    #[cfg(feature = "http")]
+    target("gateway", gateway::request, gateway::request_seeds),
     #[cfg(feature = "program")]
     target("hello", net::hello, net::hello_seeds),
     #[cfg(feature = "program")]
@@ -109,6 +120,12 @@ pub const TARGETS: &[Target] = &[
     target("path_walk", selection::path_walk, selection::seeds),
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),
+    #[cfg(feature = "http")]
+    target("remote_ini", remote::ini, remote::ini_seeds),
+    #[cfg(feature = "http")]
+    target("remote_response", remote::response, remote::response_seeds),
+    #[cfg(feature = "http")]
+    target("remote_storacha", remote::storacha, remote::storacha_seeds),
     #[cfg(feature = "program")]
     target("router_response", routing::providers, routing::providers_seeds),
     target("selection", selection::selection, selection::seeds),

@@ -5,21 +5,23 @@
 # libFuzzer comes with its crate; the compiler's own coverage pass does the rest, on stable Rust, for the
 # workspace's packages only, so that the dependencies are those of any release build. Needs a C++ compiler.
 #
-# Usage: tests/fuzz/run.sh [-m MINUTES] [-j JOBS] [-r] [TARGET...]
+# Usage: tests/fuzz/run.sh [-m MINUTES] [-j JOBS] [-r | -g] [TARGET...]
 #   -m  minutes for each target, 5 by default; fractions are fine
 #   -j  targets at a time, the number of cores by default
 #   -r  targets of the rooms core, consensus, content and store only, which build much faster
+#   -g  those and the targets of the gateway and the remotes, which build without the CLI
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 minutes=5
 jobs="$(nproc)"
 features=()
-while getopts m:j:r option; do
+while getopts m:j:rg option; do
   case "$option" in
     m) minutes="$OPTARG" ;;
     j) jobs="$OPTARG" ;;
     r) features=(--no-default-features) ;;
+    g) features=(--no-default-features --features http) ;;
     *) exit 2 ;;
   esac
 done

@@ -180,7 +180,7 @@ fn only_the_engine_depends_on_an_api() {
             let is_api = name.starts_with("ipfs-kit-api-");
             apis += usize::from(is_api);
             let is_wrong = match is_api {
-                true => !is_in("src/engine") && !is_in("src/api/testkit"),
+                true => !["src/engine", "src/api/testkit", "tests/fuzz"].into_iter().any(is_in),
                 false => {
                     ["src/api", "src/client", "src/http", "src/interface"].into_iter().any(is_in)
                         && name.strip_prefix("ipfs-kit-").is_some_and(|it| {

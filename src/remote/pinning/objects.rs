@@ -34,8 +34,8 @@ pub(super) struct Meta {
 
 /// The specification's `PinStatus`: one request.
 #[derive(Deserialize)]
-pub(super) struct PinStatus {
-    pub(super) requestid: String,
+pub(crate) struct PinStatus {
+    pub(crate) requestid: String,
     pub(super) status: Status,
     /// Sent back unchanged as the cursor of the next page.
     pub(super) created: String,
@@ -59,10 +59,10 @@ pub(super) struct StatusInfo {
 
 /// The specification's `PinResults`: one page, newest first.
 #[derive(Deserialize)]
-pub(super) struct PinResults {
+pub(crate) struct PinResults {
     /// The matches on this page and the later ones.
     pub(super) count: u64,
-    pub(super) results: Option<Vec<PinStatus>>,
+    pub(crate) results: Option<Vec<PinStatus>>,
 }
 
 /// The specification's `Failure`.

@@ -27,7 +27,7 @@ const REFUSALS: [StatusCode; 6] = [
 ];
 
 /// An endpoint and its token. It has no `Debug`, which would print the token.
-pub(super) struct Service {
+pub(crate) struct Service {
     client: Client,
     policy: RetryPolicy,
     /// The URL of `/pins`.
@@ -36,7 +36,7 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub(super) fn new(url: &str, token: &str) -> Result<Self, RemoteError> {
+    pub(crate) fn new(url: &str, token: &str) -> Result<Self, RemoteError> {
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             let reason =
                 "the token is empty, or has a space or a character that is not printable ASCII";
@@ -140,7 +140,10 @@ impl Service {
     }
 
     /// Accepts any status of success: ipfs-cluster answers a new pin with 200 instead of 202.
-    async fn parse<T: DeserializeOwned>(&self, response: Response) -> Result<T, RemoteError> {
+    pub(crate) async fn parse<T: DeserializeOwned>(
+        &self,
+        response: Response,
+    ) -> Result<T, RemoteError> {
         if !response.status().is_success() {
             return Err(self.failure(response).await);
         }
@@ -167,7 +170,7 @@ impl Service {
 }
 
 /// An ID becomes a segment of a path. An empty one or a dot would make a `DELETE` name `/pins` itself.
-fn check_id(id: &str) -> Result<(), RemoteError> {
+pub(crate) fn check_id(id: &str) -> Result<(), RemoteError> {
     if matches!(id, "" | "." | "..") || id.len() > ID_BYTES_MAX || id.contains(char::is_control) {
         let reason = "the service returned a request ID that is not valid";
         return Err(RemoteError::new(RemoteFault::Endpoint, reason));

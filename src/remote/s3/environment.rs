@@ -14,7 +14,7 @@ pub(super) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 pub(super) struct Environment<'a> {
     pub variable: Variables<'a>,
     /// Keys and values; a later one takes precedence.
-    profile: Vec<(String, String)>,
+    pub profile: Vec<(String, String)>,
 }
 
 impl<'a> Environment<'a> {
@@ -74,7 +74,7 @@ impl<'a> Environment<'a> {
 }
 
 /// What a profile and its `services` section say about S3, the most specific last.
-fn settings_of(entries: &[ini::Entry<'_>], name: &str) -> Vec<(String, String)> {
+pub(super) fn settings_of(entries: &[ini::Entry<'_>], name: &str) -> Vec<(String, String)> {
     let is_own = |it: &ini::Entry<'_>| {
         it.section.strip_prefix("profile ").unwrap_or(it.section).trim() == name
     };

@@ -124,7 +124,7 @@ impl Delegation {
         Self::decode(&bytes)
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, RemoteError> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, RemoteError> {
         if bytes.len() > BYTES_MAX {
             return Err(invalid(&format!("has more than {BYTES_MAX} bytes")));
         }

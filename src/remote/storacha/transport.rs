@@ -176,7 +176,10 @@ fn bytes_before(response: &reqwest::Response, range: &Range<u64>) -> Result<u64,
 }
 
 /// Keeps only the bytes of `range`, and stops reading after them.
-async fn read_range(response: reqwest::Response, range: Range<u64>) -> Result<Bytes, RemoteError> {
+pub(super) async fn read_range(
+    response: reqwest::Response,
+    range: Range<u64>,
+) -> Result<Bytes, RemoteError> {
     let mut skip = bytes_before(&response, &range)?;
     // Without framing, the end of the body cannot be told from a lost connection.
     let is_framed = response.content_length().is_some()

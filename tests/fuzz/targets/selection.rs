@@ -113,7 +113,7 @@ pub fn selection(bytes: &[u8]) {
     }
 }
 
-fn node(links: &[(&str, Cid)], data: &Data<'_>) -> Vec<u8> {
+pub fn node(links: &[(&str, Cid)], data: &Data<'_>) -> Vec<u8> {
     let links: Vec<_> = links
         .iter()
         .map(|(name, cid)| PbLink { cid: *cid, name: Some(name.as_bytes()), tsize: Some(4) })
