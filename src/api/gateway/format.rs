@@ -97,8 +97,12 @@ impl<'a> Negotiated<'a> {
         }
         let mut query = asked.query.clone();
         query.insert("format".into(), vec![name.into()]);
-        for (key, value) in &self.parameters {
-            query.entry(format!("{name}-{key}")).or_insert_with(|| vec![(*value).into()]);
+        // In reverse, because the first of a repeated parameter counts.
+        for (key, value) in self.parameters.iter().rev() {
+            let key = format!("{name}-{key}");
+            if asked.parameter(&key).is_none_or(str::is_empty) {
+                query.insert(key, vec![(*value).into()]);
+            }
         }
         Some(format!("{}?{}", escape::path(&asked.path), escape::query(&query)))
     }
