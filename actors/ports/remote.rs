@@ -29,8 +29,13 @@ pub trait RemoteClients: Send + Sync {
     /// within seconds. `Ok(None)`: this node has no credentials for the remote.
     fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Option<Arc<dyn RemoteClient>>>;
 
-    /// Durably stores or deletes a token, which takes precedence over the operator's credentials for this remote.
-    fn store_token<'a>(&'a self, _remote: &'a Remote, _token: Option<String>) -> Reply<'a, ()> {
+    /// Durably stores or deletes the token of the remote with this prefix. It overrides the operator's credentials.
+    fn store_token(&self, _prefix: String, _token: Option<String>) -> Reply<'_, ()> {
+        unsupported("store a token")
+    }
+
+    /// The prefixes that have such a token.
+    fn stored_tokens(&self) -> Reply<'_, Vec<String>> {
         unsupported("store a token")
     }
 }

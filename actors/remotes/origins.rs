@@ -104,7 +104,12 @@ impl Origins {
     }
 
     /// Tells the holders of the roots that a service is waiting for, each with its delegates.
-    pub(crate) async fn offer(&mut self, service: &Remotes, waiting: Vec<(Cid, Vec<String>)>) {
+    pub(crate) async fn offer(
+        &mut self,
+        service: &Remotes,
+        waiting: Vec<(Cid, Vec<String>)>,
+        may_announce: impl Fn(&Cid) -> bool,
+    ) {
         let (ctx, mut offers, holders) =
             (&service.ctx, BTreeMap::new(), std::mem::take(&mut self.holders));
         for (root, delegates) in waiting {
@@ -112,7 +117,7 @@ impl Origins {
                 let offer = offers
                     .entry(*holder)
                     .or_insert(RemoteOfferRequest { cids: Vec::new(), delegates: Vec::new() });
-                offer.cids.push(root.clone());
+                offer.cids.extend(may_announce(&root).then(|| root.clone()));
                 offer.delegates.extend_from_slice(&delegates);
                 offer.delegates.sort_unstable();
                 offer.delegates.dedup();

@@ -10,6 +10,7 @@ use ipfs_kit_actors::ports::remote::{ROOTS_PER_REQUEST, Registered, Registration
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::RemoteVerified;
+use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::remote::catalog::{CatalogStep, STEP_ITEMS_MAX, StoredCopy};
 use ipfs_kit_core::remote::{Remote, RemoteFault};
 use ipfs_kit_handlers::Context;
@@ -42,6 +43,13 @@ fn holders(ctx: &Context, root: &Cid) -> Vec<NodeId> {
     let holders =
         ctx.consensus().state.read(|it| Some(it.pins().get(root)?.read().pinned_on().collect()));
     holders.unwrap_or_default()
+}
+
+/// The service will announce the root too, but a pin that is marked as not public must not lead to its holders.
+fn may_announce(ctx: &Context, root: &Cid) -> bool {
+    ctx.consensus()
+        .state
+        .read(|it| it.claims(root).iter().any(|claim| Announce::All.covers_claim(claim)))
 }
 
 /// Asks a pinning service to pin roots, or how far it is with them.
@@ -106,7 +114,7 @@ pub(crate) async fn pin_at_service(
                 }
             }
         }
-        origins.offer(service, waiting).await;
+        origins.offer(service, waiting, |root| may_announce(&service.ctx, root)).await;
         store_copies(service, remote, copies).await?;
         failed?;
     }

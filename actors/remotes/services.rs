@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::RemoteClient;
+use ipfs_kit_core::access::Scope;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
     self, CidRequest, Handles, Nothing, RemoteAddRequest, RemoteList, RemoteOptions, RemoteRequest,
@@ -11,8 +12,9 @@ use ipfs_kit_core::ops::{
     ServicePinRequest, ServicePinStatus,
 };
 use ipfs_kit_core::pin::ReplicaState;
-use ipfs_kit_core::remote::{Remote, RemoteKind};
+use ipfs_kit_core::remote::{Remote, RemoteKind, name_in_prefix};
 use ipfs_kit_handlers::deny::check_not_denied;
+use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Remotes;
@@ -27,15 +29,28 @@ async fn services(ctx: &Context) -> Result<Vec<Remote>, Failure> {
     Ok(all)
 }
 
-async fn service_named(ctx: &Context, name: &str) -> Result<Remote, Failure> {
-    services(ctx).await?.into_iter().find(|it| it.name == name).ok_or_else(|| {
-        failure(Code::NotFound, format!("there is no pinning service named {name:?}"))
-            .hint("`remote.ls` lists the remotes")
-    })
+async fn stored_tokens(ctx: &Context) -> Result<Vec<String>, Failure> {
+    ctx.remote_clients.stored_tokens().await.map_err(|it| failure(Code::Store, it.reason))
 }
 
-async fn client_of(ctx: &Context, name: &str) -> Result<Arc<dyn RemoteClient>, Failure> {
-    remote_client(ctx, &service_named(ctx, name).await?).await.map_err(|it| it.failure(name))
+async fn client_of(
+    ctx: &Context,
+    name: &str,
+    caller: Caller,
+) -> Result<Arc<dyn RemoteClient>, Failure> {
+    let remote = services(ctx)
+        .await?
+        .into_iter()
+        .find(|it| it.name == name)
+        .ok_or_else(|| no_remote(name))?;
+    // The operator's credentials were given for the cluster's copies, and the account may have other pins.
+    if !stored_tokens(ctx).await?.contains(&remote.prefix) {
+        caller.check_scope(
+            Scope::Admin,
+            "use a service that was not added through this node's Kubo API",
+        )?;
+    }
+    remote_client(ctx, &remote).await.map_err(|it| it.failure(name))
 }
 
 impl Handles<ops::ServiceLs, Caller> for Remotes {
@@ -59,8 +74,12 @@ impl Handles<ops::ServiceAdd, Caller> for Remotes {
         }
         let _exclusive = self.adding_service.lock().await;
         let remote = match services(&self.ctx).await?.into_iter().find(|it| it.name == name) {
-            // Another member has added it, or an earlier attempt was interrupted.
-            Some(old) if old.url == url && matches!(clients.open(&old).await, Ok(None)) => old,
+            // It was added elsewhere, or an earlier attempt was interrupted.
+            Some(old)
+                if old.url == url && !stored_tokens(&self.ctx).await?.contains(&old.prefix) =>
+            {
+                old
+            }
             Some(_) => {
                 return Err(failure(
                     Code::Conflict,
@@ -74,7 +93,7 @@ impl Handles<ops::ServiceAdd, Caller> for Remotes {
                 self.ctx.ask_for::<ops::RemoteAdd>(request, caller).await?
             }
         };
-        clients.store_token(&remote, Some(token)).await.map_err(|it| {
+        clients.store_token(remote.prefix.clone(), Some(token)).await.map_err(|it| {
             failure(Code::Store, it.reason)
                 .hint("the remote was added without it; check the disk, and repeat the request")
         })?;
@@ -84,14 +103,36 @@ impl Handles<ops::ServiceAdd, Caller> for Remotes {
 
 impl Handles<ops::ServiceRm, Caller> for Remotes {
     async fn handle(&self, request: RemoteRequest, caller: Caller) -> Result<Remote, Failure> {
-        service_named(&self.ctx, &request.name).await?;
-        let remote = self.ctx.ask_for::<ops::RemoteRm>(request, caller).await?;
-        self.ctx
-            .remote_clients
-            .store_token(&remote, None)
-            .await
-            .map_err(|it| failure(Code::Store, it.reason))?;
-        Ok(remote)
+        let (ctx, name) = (&*self.ctx, request.name.clone());
+        let _exclusive = self.adding_service.lock().await;
+        let usage = ctx.ask::<ops::RemoteStatus>(Nothing {}).await?.items;
+        let removed = match usage
+            .iter()
+            .find(|it| it.remote.name == name && it.remote.kind == RemoteKind::Pinning)
+        {
+            // Kubo only forgets the endpoint, so its users remove a service to change its token.
+            Some(it)
+                if it.stored_pins + it.pending_pins + it.damaged_pins > 0
+                    || it.remote.policy.is_default =>
+            {
+                return Err(failure(
+                    Code::Conflict,
+                    format!("the cluster keeps copies of its pins at {name}"),
+                )
+                .hint("`remote.rm` takes the remote from all claims"));
+            }
+            Some(_) => Ok(ctx.ask_for::<ops::RemoteRm>(request, caller).await?),
+            None => Err(no_remote(&name)),
+        };
+        for prefix in stored_tokens(ctx).await? {
+            if name_in_prefix(&prefix) == Some(&name) {
+                ctx.remote_clients
+                    .store_token(prefix, None)
+                    .await
+                    .map_err(|it| failure(Code::Store, it.reason))?;
+            }
+        }
+        removed
     }
 }
 
@@ -103,7 +144,7 @@ impl Handles<ops::ServicePinAdd, Caller> for Remotes {
     ) -> Result<ServicePin, Failure> {
         let (ServicePinAddRequest { service, cid, name }, ctx) = (request, &*self.ctx);
         check_not_denied(ctx, &cid)?;
-        let client = client_of(ctx, &service).await?;
+        let client = client_of(ctx, &service, caller).await?;
         // The service can also find content that the cluster does not have.
         let pin = ctx.ask_for::<ops::PinStatus>(CidRequest { cid: cid.clone() }, caller).await;
         let replicas =
@@ -117,7 +158,7 @@ impl Handles<ops::ServicePinAdd, Caller> for Remotes {
             .await
             .map_err(|it| it.failure(&service))?;
         if added.status != ServicePinStatus::Pinned {
-            origins.offer(self, vec![(cid, added.delegates.clone())]).await;
+            origins.offer(self, vec![(cid, added.delegates.clone())], |_| true).await;
         }
         Ok(added)
     }
@@ -127,10 +168,10 @@ impl Handles<ops::ServicePinLs, Caller> for Remotes {
     async fn handle(
         &self,
         request: ServicePinLsRequest,
-        _: Caller,
+        caller: Caller,
     ) -> Result<ServicePinPage, Failure> {
         let service = request.service.clone();
-        client_of(&self.ctx, &service)
+        client_of(&self.ctx, &service, caller)
             .await?
             .list_pins(request)
             .await
@@ -139,20 +180,34 @@ impl Handles<ops::ServicePinLs, Caller> for Remotes {
 }
 
 impl Handles<ops::ServicePinShow, Caller> for Remotes {
-    async fn handle(&self, request: ServicePinRequest, _: Caller) -> Result<ServicePin, Failure> {
+    async fn handle(
+        &self,
+        request: ServicePinRequest,
+        caller: Caller,
+    ) -> Result<ServicePin, Failure> {
         let ServicePinRequest { service, id } = request;
-        client_of(&self.ctx, &service).await?.show_pin(id).await.map_err(|it| it.failure(&service))
+        client_of(&self.ctx, &service, caller)
+            .await?
+            .show_pin(id)
+            .await
+            .map_err(|it| it.failure(&service))
     }
 }
 
 impl Handles<ops::ServicePinRm, Caller> for Remotes {
-    async fn handle(&self, request: ServicePinRequest, _: Caller) -> Result<Nothing, Failure> {
+    async fn handle(&self, request: ServicePinRequest, caller: Caller) -> Result<Nothing, Failure> {
         let ServicePinRequest { service, id } = request;
-        client_of(&self.ctx, &service)
+        client_of(&self.ctx, &service, caller)
             .await?
-            .remove_pin(id)
+            .remove_pin(id.clone())
             .await
             .map_err(|it| it.failure(&service))?;
+        tracing::info!(
+            service,
+            id,
+            token = self.ctx.names_of(caller).1,
+            "removed a pin at a service"
+        );
         Ok(Nothing {})
     }
 }

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_api_kubo::{SettingValues, SettingsFile};
-use ipfs_kit_config::{self as config, ConfigError, Loaded, Origin, Sources};
+use ipfs_kit_config::{self as config, ApiAddress, ConfigError, Loaded, Origin, Settings, Sources};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::CallerInfo;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 
@@ -65,6 +66,31 @@ fn describe(error: &ConfigError) -> String {
     }
 }
 
+/// Whether the two listeners that can be changed have an address of this machine to themselves. Other programs may
+/// still free their ports before the next start.
+fn check_listeners(settings: &Settings) -> Result<(), Reason> {
+    let Settings { kubo, gateway, api, cluster_api, pinning, dashboard, .. } = settings;
+    let all = [
+        &kubo.listen,
+        &gateway.listen,
+        &api.listen,
+        &cluster_api.listen,
+        &pinning.listen,
+        &dashboard.listen,
+    ];
+    for own in &all[..2] {
+        let Some(ApiAddress::Tcp(address)) = own else { continue };
+        if address.port != 0 && all.iter().filter(|it| *it == own).count() > 1 {
+            return Err(format!("two listeners cannot both have {address}").into());
+        }
+        if let config::address::Host::Ip(ip) = address.host {
+            std::net::TcpListener::bind((ip, 0))
+                .map_err(|error| format!("{ip} cannot be bound: {error}"))?;
+        }
+    }
+    Ok(())
+}
+
 impl ConfigFile {
     pub(crate) fn load(&self) -> Result<Loaded, Failure> {
         config::load(&self.sources).map_err(|it| {
@@ -103,6 +129,7 @@ impl ConfigFile {
         }
         let edited = config::load_edited(&self.sources, path, &text).map_err(|it| describe(&it))?;
         swarm::check(&edited.settings.ipfs)?;
+        check_listeners(&edited.settings)?;
         Ok(text)
     }
 }
@@ -112,7 +139,7 @@ impl SettingsFile for ConfigFile {
         Ok(self.load()?.entries.into_iter().map(|it| (it.key.path, it.value)).collect())
     }
 
-    fn write(&self, changes: &SettingValues) -> Result<(), Failure> {
+    fn write(&self, changes: &SettingValues, caller: &CallerInfo) -> Result<(), Failure> {
         let loaded = self.load()?;
         rewrite(&loaded, &*self.disk, |path, text| self.edited(&loaded, changes, path, text))
             .map_err(|reason| {
@@ -121,7 +148,11 @@ impl SettingsFile for ConfigFile {
                     format!("the configuration file was not changed: {}", with_causes(&*reason)),
                 )
             })?;
-        tracing::info!(?changes, "a client of the Kubo RPC API has changed the configuration file");
+        tracing::info!(
+            ?changes,
+            token = caller.token,
+            "a client of the Kubo RPC API has changed the configuration file"
+        );
         Ok(())
     }
 }

@@ -85,11 +85,21 @@ impl RemoteClients for Clients {
         })
     }
 
-    fn store_token<'a>(&'a self, remote: &'a Remote, token: Option<String>) -> Reply<'a, ()> {
-        let (cache, remote) = (Arc::clone(&self.0), remote.clone());
+    fn store_token(&self, prefix: String, token: Option<String>) -> Reply<'_, ()> {
+        let cache = Arc::clone(&self.0);
         let store =
-            move || cache.store_token(&remote, token).map_err(|it| token_error("written", &it));
+            move || cache.store_token(&prefix, token).map_err(|it| token_error("written", &it));
         Box::pin(async move { self.0.runtime.spawn_blocking(store).await.map_err(aborted)? })
+    }
+
+    fn stored_tokens(&self) -> Reply<'_, Vec<String>> {
+        let disk = Arc::clone(&self.0.disk);
+        let list = move || match disk.list(TOKENS_DIR) {
+            Ok(files) => Ok(files.into_iter().map(|it| it.name).collect()),
+            Err(error) if error.is_not_found() => Ok(Vec::new()),
+            Err(error) => Err(token_error("read", &error)),
+        };
+        Box::pin(async move { self.0.runtime.spawn_blocking(list).await.map_err(aborted)? })
     }
 }
 
@@ -98,9 +108,9 @@ fn token_error(verb: &str, error: &dyn std::fmt::Display) -> RemoteError {
 }
 
 impl Cache {
-    fn store_token(&self, remote: &Remote, token: Option<String>) -> Result<(), DiskError> {
-        let (_loading, path) = (lock(&self.loading), join(TOKENS_DIR, &remote.prefix));
-        lock(&self.entries).remove(&remote.name);
+    fn store_token(&self, prefix: &str, token: Option<String>) -> Result<(), DiskError> {
+        let (_loading, path) = (lock(&self.loading), join(TOKENS_DIR, prefix));
+        lock(&self.entries).retain(|_, it| it.inputs.remote.prefix != prefix);
         if let Some(token) = token {
             create_dir_durable(&*self.disk, TOKENS_DIR)?;
             return write_atomic(&*self.disk, &path, token.as_bytes());

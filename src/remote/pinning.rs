@@ -222,10 +222,10 @@ impl RemoteClient for Pinning {
 
     fn add_pin(&self, root: Cid, name: String, origins: Vec<String>) -> Reply<'_, ServicePin> {
         Box::pin(async move {
-            // Where the CID is the ID, a new request would replace the cluster's.
-            if name == self.name
-                || self.find(root).await?.own.keys().any(|id| parse_cid(id) == Some(root))
-            {
+            // Where the CID is the ID, a new request would replace a cluster's.
+            let listed = self.service.list(&root.to_string(), "", &[], None, None).await?.results;
+            let replaced = listed.into_iter().flatten().find(|it| is_same(&it.requestid, root));
+            if name == self.name || replaced.is_some_and(|it| self.of_user(it).is_err()) {
                 return Err(maintained());
             }
             self.of_user(self.add(root, Some(&name), origins).await?)

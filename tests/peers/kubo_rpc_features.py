@@ -1,6 +1,7 @@
 """The cases of kubo_rpc.sh that need more than the `ipfs` command: rights, restarts, other peers and raw requests."""
 
 import json
+import select
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
@@ -57,6 +58,10 @@ def an_absent_root_is_reported_and_the_others_are_pinned(network):
         return {it["Root"]["Cid"]["/"]: bool(it["Root"]["PinErrorMsg"]) for it in roots}, lines(rpc, "pin/ls")
 
     agree(network, work)
+    source = network.own()
+    car = source.run("dag", "export", source.add(network.directory(1)))
+    # Without its last block: a length of two bytes, a CID and the file.
+    assert "E_INCOMPLETE" in error(own_rpc(network), "dag/import", data=car[: -(2 + 36 + 100)])
 
 
 def encodings_are_those_of_kubo(network):
@@ -107,6 +112,12 @@ def waiting_requests_block_nobody(network):
     kubo.run("add", stdin=b"hello world\n")
     assert {connection.recv(12) for connection in waiting} == {b"HTTP/1.1 200"}
 
+    rpc = own_rpc(network)
+    rpc.node.environment["IPFS_KIT_KUBO_REQUESTS"] = "1"
+    rpc = restarted(rpc)
+    [refused], _, _ = select.select(list(wait(5)), [], [], 60)
+    assert b"retry-after" in refused.recv(4096).lower() and lines(rpc, "version")
+
 
 def webui_and_companion_work_with_the_network_off(network):
     rpc = own_rpc(network)
@@ -130,9 +141,13 @@ def configuration_changes_are_checked_and_durable(network):
     assert "E_NOT_PERMITTED" in error(reader, "bootstrap/add", kubo.address())
     assert "IPFS_KIT_IPFS_LISTEN" in error(admin, "config", "Addresses.Swarm", "[]", json=True)
     wrong = {"Bootstrap": ["x"], "Import.UnixFSFileMaxLinks": 1, "Datastore.Spec": 1, "Identity.PeerID": "x"}
+    wrong["Addresses.Gateway"] = "/ip4/192.0.2.1/tcp/8080"
     for key, value in wrong.items():
         error(admin, "config", key, json.dumps(value), json=True)
     assert file.read_text() == before
+    file.write_text("[")
+    assert lines(rpc, "bootstrap/list") and "E_CONFIG" in error(rpc, "bootstrap/add", kubo.address())
+    file.write_text(before)
 
     addresses = [f"/ip4/127.0.0.1/tcp/{port}/p2p/{rpc.node.id}" for port in range(1, 9)]
     with ThreadPoolExecutor(8) as pool:
@@ -140,6 +155,7 @@ def configuration_changes_are_checked_and_durable(network):
     lines(rpc, "bootstrap/rm", addresses.pop())
     lines(admin, "config", "Datastore.StorageMax", "1GB")
     lines(rpc, "config", "Import.CidVersion", "1", json=True)
+    lines(rpc, "config/replace", data=b'{"Import": {"UnixFSFileMaxLinks": 9}}')
     peers = [{"ID": kubo.id, "Addrs": [kubo.address().partition("/p2p")[0]]}]
     lines(rpc, "config", "Peering.Peers", json.dumps(peers), json=True)
     rpc = restarted(rpc)
@@ -147,6 +163,8 @@ def configuration_changes_are_checked_and_durable(network):
     assert lines(rpc, "repo/stat")[0]["StorageMax"] == 10**9
     assert lines(rpc, "add", data=b"x")[0]["Hash"].startswith("bafk")
     wait_for("the peer", lambda: rpc.node.id in kubo.peers())
+    lines(rpc, "config", "Peering", "{}", json=True)
+    assert lines(rpc, "swarm/peering/ls") == [{"Peers": []}]
 
 
 def rsa_keys_move_both_ways(network):
@@ -185,6 +203,10 @@ def remote_pins_leave_the_copies_of_the_cluster_alone(network):
     assert [it["requestid"] for it in service.find()["results"]] == [copy["requestid"]]
     service.node.stop()
     assert "E_REMOTE" in error(rpc, "pin/remote/ls", service="offsite")
+    assert "E_CONFLICT" in error(rpc.with_token(rpc.node.token()), "pin/remote/service/rm", "offsite")
+    rpc.node.call("remote.rm", name="offsite")
+    rpc.node.run("remote", "add", "other", service.url, "--kind", "pinning")
+    assert "E_NOT_PERMITTED" in error(rpc, "pin/remote/rm", service="other", force=True)
     lines(rpc.with_token(rpc.node.token()), "pin/remote/service/rm", "offsite")
     assert not list((rpc.node.directory / "remotes.tokens").iterdir()) and service.token.encode() not in rpc.node.logs()
 
@@ -205,9 +227,11 @@ def a_waiting_service_is_dialled_and_told_who_has_the_root(network):
     (credentials := master.directory / "remotes.credentials").touch(0o600)
     credentials.write_text("[p]\ntoken = mock\n")
     master.run("remote", "add", "p", http_server(network, respond), "--kind", "pinning")
-    cid = worker.add(network.file(10), "--remote", "p")
+    private = worker.add(network.file(10), "--remote", "p", "--meta", "ipfs-kit.public=false")
     wait_for("the holder dials", lambda: worker.id in delegate.peers(), seconds=30)
+    cid = worker.add(network.file(10), "--remote", "p")
     wait_for("the announcement", lambda: worker.id in server.providers(cid), seconds=30)
+    assert not server.providers(private)
 
 
 CASES = [

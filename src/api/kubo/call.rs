@@ -45,6 +45,8 @@ pub(crate) struct Shared {
     pub(crate) address: ApiAddress,
     pub(crate) config: NodeConfig,
     pub(crate) settings: Arc<Config>,
+    /// Held while an RSA key is generated.
+    pub(crate) generating: Arc<tokio::sync::Mutex<()>>,
     pub(crate) shutdown: CancellationToken,
     pub(crate) commands: &'static [Command],
 }

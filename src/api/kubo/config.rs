@@ -6,9 +6,11 @@ use std::sync::{Mutex, PoisonError};
 use ipfs_kit_client::address::{ApiAddress, Host};
 use ipfs_kit_interface::Failure;
 use ipfs_kit_interface::shared::Shared;
-use ipfs_kit_model::access::Need;
+use ipfs_kit_model::access::{Need, Scope};
+use ipfs_kit_model::ops::CallerInfo;
 use serde_json::{Map, Value, json};
 
+use crate::access::lacks_admin;
 use crate::error::{Error, failed};
 use crate::import::{self, Import};
 
@@ -21,7 +23,7 @@ pub trait SettingsFile: Send + Sync {
     fn read(&self) -> Result<SettingValues, Failure>;
 
     /// Changes all of these durably, or none. Null stands for the default.
-    fn write(&self, changes: &SettingValues) -> Result<(), Failure>;
+    fn write(&self, changes: &SettingValues, caller: &CallerInfo) -> Result<(), Failure>;
 }
 
 /// How Kubo writes the value of a setting.
@@ -186,8 +188,9 @@ fn check_equivalents(key: &str, old: &Value, new: &Value) -> Result<(), Error> {
 
 /// See the module.
 pub struct Config {
-    /// Locked from reading it until a change is written.
-    file: Mutex<Box<dyn SettingsFile>>,
+    file: Box<dyn SettingsFile>,
+    /// What the file had when it was last valid. Locked from reading it until a change is written.
+    settings: Mutex<Result<SettingValues, Failure>>,
     pub(crate) import: Shared<Import>,
 }
 
@@ -195,22 +198,24 @@ impl Config {
     /// `import` is the setting `kubo.import`. An error says what is wrong with it.
     pub fn new(file: Box<dyn SettingsFile>, import: &[String]) -> Result<Self, String> {
         Ok(Self {
-            file: Mutex::new(file),
+            settings: Mutex::new(file.read()),
+            file,
             import: Shared::new(Import::parse(import.iter().map(String::as_str))?),
         })
     }
 
-    /// Gives the configuration to `edit`, with the read-only sections in `fixed`, and writes what that has changed and
-    /// `check` allows. It blocks.
+    /// Gives the configuration to `edit`, with the read-only sections in `fixed`, and writes what that has changed, if
+    /// the caller may. It blocks.
     pub(crate) fn edit<T>(
         &self,
         fixed: Map<String, Value>,
         bound: &ApiAddress,
-        check: impl Fn(Need, &str) -> Result<(), Error>,
+        caller: &CallerInfo,
         edit: impl FnOnce(&mut Value) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
-        let (settings, mut old) = (file.read()?, Value::Object(fixed));
+        let mut last = self.settings.lock().unwrap_or_else(PoisonError::into_inner);
+        *last = self.file.read().or_else(|_| last.clone());
+        let (settings, mut old) = (last.clone()?, Value::Object(fixed));
         for (key, setting, form, _) in KEYS {
             set(&mut old, key, form.show(settings.get(setting).unwrap_or_default()));
         }
@@ -221,8 +226,13 @@ impl Config {
         let result = edit(&mut new)?;
         check_equivalents("", &old, &new)?;
         for (key, setting, form, need) in KEYS {
-            if let Some(value) = get(&new, key).filter(|it| Some(*it) != get(&old, key)) {
-                check(need, key)?;
+            let value = get(&new, key).unwrap_or_default();
+            if Some(value) != get(&old, key) {
+                if !(caller.scopes.contains(&Scope::Admin)
+                    || need == Need::Local && caller.token.is_none())
+                {
+                    return Err(lacks_admin(&format!("changing {key}")));
+                }
                 let invalid = || {
                     failed(format!(
                         "failed to set config value: {key} cannot be {value} (maybe use --json?)"
@@ -235,7 +245,7 @@ impl Config {
         let import =
             import.map_err(|reason| failed(format!("failed to set config value: {reason}")))?;
         if !changes.is_empty() {
-            file.write(&changes)?;
+            self.file.write(&changes, caller)?;
         }
         if let Some(import) = import {
             self.import.write(|it| *it = import);

@@ -73,7 +73,8 @@ impl IntoResponse for Error {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
         };
-        json_response(status, &self.to_json())
+        let retry = self.is(Code::Busy).then_some([("retry-after", "1")]);
+        (retry, json_response(status, &self.to_json())).into_response()
     }
 }
 

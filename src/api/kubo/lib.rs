@@ -13,14 +13,15 @@ use std::time::Duration;
 
 use axum::extract::Request;
 use axum::http::HeaderValue;
-use axum::http::header::{CONNECTION, ORIGIN, RETRY_AFTER};
+use axum::http::header::{CONNECTION, ORIGIN};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::parts::Upload;
 use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, chunked, proxy};
-use ipfs_kit_interface::Node;
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::error_code::Code;
 use tokio_util::sync::CancellationToken;
 
 mod access;
@@ -95,8 +96,14 @@ pub fn handler(
         waiting,
         settings,
     } = options;
-    let shared =
-        Shared { address: address.clone(), config, settings, shutdown, commands: table::COMMANDS };
+    let shared = Shared {
+        address: address.clone(),
+        config,
+        settings,
+        generating: Arc::default(),
+        shutdown,
+        commands: table::COMMANDS,
+    };
     let anonymous = if requires_token { Anonymous::Refused } else { Anonymous::if_local(address) };
     let access = Access::new(address, origins, Authenticator::new(node, tokens, anonymous));
     let served = Arc::new(Served {
@@ -131,9 +138,8 @@ impl Served {
             // Clients take a status that Kubo never sends for success.
             let text =
                 axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
-            response = failed(format!("{} (E_BUSY)", String::from_utf8_lossy(&text).trim()))
+            response = Error::Node(Failure::new(Code::Busy, String::from_utf8_lossy(&text).trim()))
                 .into_response();
-            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
         if !is_read.load(Ordering::Relaxed) {
             // The rest of the body must not be taken for the next request.
@@ -170,6 +176,6 @@ impl Served {
             let reply = if is_buffered { reply.buffered() } else { reply };
             reply.into_response(has_trailers, deadline).await
         };
-        self.slots.hold(slot, may_wait, answer).await
+        self.slots.hold(slot, command.paths[0], may_wait, answer).await
     }
 }

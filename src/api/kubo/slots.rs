@@ -19,6 +19,9 @@ const WAITING_AFTER: Duration = Duration::from_millis(200);
 /// How long a new request waits for a slot.
 const QUEUE_TIME: Duration = Duration::from_secs(2);
 
+/// Commands that may have taken effect, and so are never refused once they have begun.
+const CHANGES: [&str; 5] = ["block/rm", "files/", "name/publish", "pin/", "routing/provide"];
+
 pub(crate) struct Slots {
     working: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
@@ -47,6 +50,7 @@ impl Slots {
     pub(crate) async fn hold(
         &self,
         mut slot: OwnedSemaphorePermit,
+        command: &str,
         may_wait: bool,
         answer: impl Future<Output = Result<Response, Error>>,
     ) -> Result<Response, Error> {
@@ -55,9 +59,13 @@ impl Slots {
             Ok(response) => response?,
             Err(_) if !may_wait => answer.await?,
             Err(_) => {
-                slot = Arc::clone(&self.waiting)
-                    .try_acquire_owned()
-                    .map_err(|_| busy("that wait for content"))?;
+                match Arc::clone(&self.waiting).try_acquire_owned() {
+                    Ok(waiting) => slot = waiting,
+                    Err(_) if CHANGES.iter().any(|it| command.starts_with(it)) => {
+                        return answer.await.map(|it| holding(it, slot));
+                    }
+                    Err(_) => return Err(busy("that wait for content")),
+                }
                 let response = answer.await?;
                 // Downloads read ahead, and so need much more memory.
                 if response.headers().contains_key("x-stream-output") {
@@ -66,10 +74,14 @@ impl Slots {
                 response
             }
         };
-        let holding = move |error| {
-            let _slot = &slot;
-            error
-        };
-        Ok(response.map(|body| Body::new(body.map_err(holding))))
+        Ok(holding(response, slot))
     }
+}
+
+fn holding(response: Response, slot: OwnedSemaphorePermit) -> Response {
+    let keep = move |error| {
+        let _slot = &slot;
+        error
+    };
+    response.map(|body| Body::new(body.map_err(keep)))
 }

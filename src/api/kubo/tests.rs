@@ -30,7 +30,7 @@ impl SettingsFile for NoFile {
         Ok(SettingValues::new())
     }
 
-    fn write(&self, _: &SettingValues) -> Result<(), Failure> {
+    fn write(&self, _: &SettingValues, _: &ipfs_kit_model::ops::CallerInfo) -> Result<(), Failure> {
         unreachable!("changes are tested with a real node")
     }
 }

@@ -52,9 +52,18 @@ fn swarm_key(settings: &IpfsSettings) -> Result<Option<PreSharedKey>, EngineErro
     key.map(Some).ok_or_else(|| unusable("is not a swarm key in base16 format"))
 }
 
-/// Fails if [`of`] would.
+/// Fails if the swarm could not start on any machine.
 pub(crate) fn check(settings: &IpfsSettings) -> Result<(), EngineError> {
     parse_all::<Multiaddr>("listen", &settings.listen)?;
+    let is_supported = |it: &String| {
+        matches!(
+            Vec::from_iter(it.split('/'))[..],
+            [_, "ip4" | "ip6", _, "tcp", _] | [_, "ip4" | "ip6", _, "udp", _, "quic-v1"]
+        )
+    };
+    if !settings.listen.is_empty() && !settings.listen.iter().any(is_supported) {
+        return Err(wrong("listen", &"it has no TCP or QUIC address"));
+    }
     parse_all::<Multiaddr>("advertise", &settings.advertise)?;
     parse_all::<PeerAddr>("bootstrap", &settings.bootstrap_peers())?;
     parse_all::<PeerAddr>("peering", &settings.peering)?;

@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use ipfs_kit_content::ipns::Name;
-use ipfs_kit_model::access::{Need, Scope};
 use ipfs_kit_model::ops::{self, Nothing};
 use serde_json::{Map, Value, json};
 
 use super::network::peer_address;
-use crate::access::lacks_admin;
 use crate::call::Call;
 use crate::config::{get, set, texts};
 use crate::error::{Error, failed};
@@ -27,14 +25,9 @@ async fn edit<T: Send + 'static>(
         .await
         .map(|it| ("Identity".to_owned(), json!({ "PeerID": it.id })));
     let caller = call.run::<ops::Whoami>(Nothing {}).await?;
-    let check = move |need, key: &str| {
-        let is_allowed = caller.scopes.contains(&Scope::Admin)
-            || (need == Need::Local && caller.token.is_none());
-        if is_allowed { Ok(()) } else { Err(lacks_admin(&format!("changing {key}"))) }
-    };
     let (shared, arguments) = (Arc::clone(&call.shared), call.arguments.clone());
     let edit = move || {
-        shared.settings.edit(Map::from_iter(identity), &shared.address, check, |config| {
+        shared.settings.edit(Map::from_iter(identity), &shared.address, &caller, |config| {
             change(config, &arguments)
         })
     };
@@ -85,6 +78,15 @@ pub(crate) async fn config(call: Call) -> Outcome {
     .await
 }
 
+fn merge(old: &mut Value, new: Value) {
+    match new {
+        Value::Object(fields) if old.is_object() => {
+            fields.into_iter().for_each(|(name, it)| merge(&mut old[name], it))
+        }
+        new => *old = new,
+    }
+}
+
 pub(crate) async fn replace(call: Call) -> Outcome {
     let file = call.upload()?.only_file("the configuration", FILE_BYTES_MAX).await?;
     let new = ipfs_kit_content::text::decode(file.to_vec())
@@ -92,7 +94,7 @@ pub(crate) async fn replace(call: Call) -> Outcome {
     let new =
         new.filter(Value::is_object).ok_or_else(|| failed("failed to decode file as config"))?;
     edit(&call, |config, _| {
-        *config = new;
+        merge(config, new);
         Ok(Reply::Empty)
     })
     .await

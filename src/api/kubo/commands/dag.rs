@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::TryStreamExt;
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
 use ipfs_kit_http::parts::Upload;
-use ipfs_kit_interface::{self as api, Ack, CarImported, CarOptions, PutOptions};
+use ipfs_kit_interface::{self as api, Ack, CarImported, CarOptions, Failure, PutOptions};
 use ipfs_kit_model::claim::Source;
 use ipfs_kit_model::constraint::Constraint;
+use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::id::Cid;
 use ipfs_kit_model::ops::{self, CidRequest, RefsOptions};
 use serde_json::json;
@@ -79,12 +80,7 @@ pub(crate) async fn import(call: Call) -> Outcome {
     }
     let mut lines = Vec::new();
     for (root, is_pinned) in &roots {
-        // A later CAR, or another member, may have had the missing blocks.
-        let pin = async {
-            call.check_complete(root).await?;
-            claims::pin(&call, root, &name, false).await
-        };
-        let error = if *is_pinned { None } else { pin.await.err().map(|it| it.to_string()) };
+        let error = if *is_pinned { None } else { pin_late(&call, root, &name).await? };
         lines.push(
             json!({ "Root": { "Cid": link(root), "PinErrorMsg": error.unwrap_or_default() } }),
         );
@@ -93,6 +89,21 @@ pub(crate) async fn import(call: Call) -> Outcome {
         lines.push(json!({ "Stats": { "BlockCount": blocks, "BlockBytesCount": bytes } }));
     }
     Ok(Reply::values(lines))
+}
+
+/// A later CAR, or another member, may have had the missing blocks. Returns Kubo's text if the root itself is absent.
+async fn pin_late(call: &Call, root: &Cid, name: &str) -> Result<Option<String>, Error> {
+    match call.check_complete(root).await {
+        Ok(()) => claims::pin(call, root, name, false).await.map(|()| None),
+        Err(error) if !error.is(Code::NotFound) => Err(error),
+        Err(_) if call.node().reader()?.stored_len(&root.to_cid()).is_none() => {
+            Ok(Some(format!("ipld: could not find {root}")))
+        }
+        // The CAR may be truncated, which must not look like success.
+        Err(error) => {
+            Err(Failure::new(Code::Incomplete, format!("{root} was not pinned: {error}")).into())
+        }
+    }
 }
 
 async fn import_one(call: &Call, upload: &mut Upload, name: &str) -> Result<CarImported, Error> {

@@ -54,7 +54,10 @@ async fn rsa_key(call: &Call) -> Result<String, Error> {
     };
     // It takes seconds, so the caller's rights are checked first.
     call.run::<ops::KeyLs>(Nothing {}).await?;
+    // It cannot be cancelled, so clients that give up and retry must not start more.
+    let turn = call.shared.generating.clone().lock_owned().await;
     let generate = move || {
+        let _turn = turn;
         let key = rsa::PrivateKey::new(&mut getrandom::SysRng, bits as usize).ok()?;
         Some(BASE64.encode(
             &PrivateKey::from_pkcs1(key.to_pkcs1_der().ok()?.as_bytes()).ok()?.to_protobuf(),
