@@ -97,6 +97,14 @@ fn role_settings(variable: Variables<'_>) -> Result<Vec<(Key, String)>, RemoteEr
             "AWS_EC2_METADATA_DISABLED is set, and no other variable names a role",
         ));
     }
+    // object_store panics if this token cannot be a header.
+    if let Some(file) = variable(POD_IDENTITY[1])
+        && crate::ini::read(file.as_ref(), |_| Ok(())).is_ok_and(|it| it.contains(char::is_control))
+    {
+        return Err(invalid(format!(
+            "the token in {file} has a line break or another control character; remove it"
+        )));
+    }
     let setting = |(name, key): (&str, Key)| {
         let value = variable(name)?.trim_end_matches('/').to_owned();
         let is_valid = match key {

@@ -137,6 +137,8 @@ async fn a_role_is_used_only_on_request() {
     std::fs::write(token, "jwt\n").unwrap();
     put(&open(&role, &web).unwrap()).await.unwrap();
     assert_eq!(issuer.requests()[5].query["WebIdentityToken"], "jwt");
+    assert!(open(&role, &in_pod(&pod)).is_err());
+    std::fs::write(token, "jwt").unwrap();
     for variables in [&web[..1], &in_pod("no URL"), &[("AWS_EC2_METADATA_DISABLED", "true")]] {
         assert!(open(&role, variables).is_err());
     }
