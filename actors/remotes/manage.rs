@@ -139,6 +139,12 @@ impl Handles<ops::RemoteForget, Caller> for Remotes {
             all.all().map(|it| it.remote().clone()).collect::<Vec<_>>()
         });
         self.keep(&left);
+        if remote.kind == RemoteKind::Pinning
+            && let Err(error) =
+                self.ctx.remote_clients.store_token(remote.prefix.clone(), None).await
+        {
+            tracing::warn!(remote = remote.name, %error, "the token of a removed remote was not deleted");
+        }
         Ok(remote)
     }
 }

@@ -12,7 +12,7 @@ use ipfs_kit_core::ops::{
     ServicePinRequest, ServicePinStatus,
 };
 use ipfs_kit_core::pin::ReplicaState;
-use ipfs_kit_core::remote::{Remote, RemoteKind, name_in_prefix};
+use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, name_in_prefix};
 use ipfs_kit_handlers::deny::check_not_denied;
 use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
@@ -31,6 +31,15 @@ async fn services(ctx: &Context) -> Result<Vec<Remote>, Failure> {
 
 async fn stored_tokens(ctx: &Context) -> Result<Vec<String>, Failure> {
     ctx.remote_clients.stored_tokens().await.map_err(|it| failure(Code::Store, it.reason))
+}
+
+fn explain(error: &RemoteError, service: &str) -> Failure {
+    match error.fault {
+        RemoteFault::Credentials => error
+            .failure(service)
+            .hint("correct this node's token in remotes.tokens/, or else its credentials"),
+        _ => error.failure(service),
+    }
 }
 
 async fn client_of(
@@ -125,7 +134,7 @@ impl Handles<ops::ServiceRm, Caller> for Remotes {
             None => Err(no_remote(&name)),
         };
         for prefix in stored_tokens(ctx).await? {
-            if name_in_prefix(&prefix) == Some(&name) {
+            if name_in_prefix(prefix.trim_end_matches(".tmp")) == Some(&name) {
                 ctx.remote_clients
                     .store_token(prefix, None)
                     .await
@@ -156,7 +165,7 @@ impl Handles<ops::ServicePinAdd, Caller> for Remotes {
         let added = client
             .add_pin(cid.to_cid(), name, addresses)
             .await
-            .map_err(|it| it.failure(&service))?;
+            .map_err(|it| explain(&it, &service))?;
         if added.status != ServicePinStatus::Pinned {
             origins.offer(self, vec![(cid, added.delegates.clone())], |_| true).await;
         }
@@ -175,7 +184,7 @@ impl Handles<ops::ServicePinLs, Caller> for Remotes {
             .await?
             .list_pins(request)
             .await
-            .map_err(|it| it.failure(&service))
+            .map_err(|it| explain(&it, &service))
     }
 }
 
@@ -190,7 +199,7 @@ impl Handles<ops::ServicePinShow, Caller> for Remotes {
             .await?
             .show_pin(id)
             .await
-            .map_err(|it| it.failure(&service))
+            .map_err(|it| explain(&it, &service))
     }
 }
 
@@ -201,7 +210,7 @@ impl Handles<ops::ServicePinRm, Caller> for Remotes {
             .await?
             .remove_pin(id.clone())
             .await
-            .map_err(|it| it.failure(&service))?;
+            .map_err(|it| explain(&it, &service))?;
         tracing::info!(
             service,
             id,

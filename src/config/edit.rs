@@ -45,10 +45,25 @@ fn with_line(text: &str, section: &str, name: &str, value: &Value) -> String {
     };
     let old = content.into_iter().skip_while(|it| !lines[*it].starts_with(&key));
     let old = Vec::from_iter(old.take_while(|it| continues(lines[*it])));
-    let comments: String =
-        old.iter().filter_map(|it| lines[*it].find(" #").map(|from| &lines[*it][from..])).collect();
+    let comment = |line: &&str| line.find(" #").map_or("", |from| &line[from..]).to_owned();
+    let was = Vec::from_iter(old.iter().map(|it| lines[*it]));
+    let added = match (value.as_array().filter(|it| !it.is_empty()), was.split_first()) {
+        // A list of several lines stays one, and its items keep their comments.
+        (Some(items), Some((first, rest @ [_, ..]))) => {
+            items.iter().fold(key.clone() + &comment(first), |text, item| {
+                let old = rest
+                    .iter()
+                    .find(|line| line.split([' ', '"', '\'', ',']).any(|word| item == word));
+                format!(
+                    "{text}{newline}{:indent$}  - {item}{}",
+                    "",
+                    old.map(comment).unwrap_or_default()
+                )
+            })
+        }
+        _ => format!("{key} {value}{}", String::from_iter(was.iter().map(comment))),
+    };
     old.iter().rev().for_each(|it| _ = lines.remove(*it));
-    let added = format!("{key} {value}{comments}");
     lines.insert(old.first().map_or(at + 1, |it| *it), &added);
     lines.join(newline) + newline
 }

@@ -71,7 +71,7 @@ fn defaults_are_canonical_and_come_back_from_the_struct() {
 fn listener(path: &str) -> [&'static str; 3] {
     match path.rsplit('.').next().unwrap() {
         "listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"],
-        "origins" | "delegates" => ["a", "b,c", "d"],
+        "origins" | "delegates" | "import" => ["a", "b,c", "d"],
         "tls_certificate" | "tls_key" => ["/a", "/b", "/c"],
         "requests" => ["1", "2", "3"],
         "require_token" => ["true", "false", "true"],

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_api_kubo::{SettingValues, SettingsFile};
+use ipfs_kit_config::address::{Host, HostPort};
 use ipfs_kit_config::{self as config, ApiAddress, ConfigError, Loaded, Origin, Settings, Sources};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::CallerInfo;
+use ipfs_kit_core::ops::{CallerInfo, NetworkMode};
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 
@@ -78,12 +79,26 @@ fn check_listeners(settings: &Settings) -> Result<(), Reason> {
         &pinning.listen,
         &dashboard.listen,
     ];
+    let http = all.into_iter().flatten().map(ToString::to_string);
+    let swarm = settings.ipfs.listen.iter().filter(|_| settings.ipfs.network != NetworkMode::Off);
+    let swarm = swarm.map(|it| it.replace("/ip4/", "").replace("/tcp/", ":"));
+    let bound: Vec<HostPort> = http.chain(swarm).flat_map(|it| it.parse()).collect();
     for own in &all[..2] {
-        let Some(ApiAddress::Tcp(address)) = own else { continue };
-        if address.port != 0 && all.iter().filter(|it| *it == own).count() > 1 {
+        let address = match own {
+            Some(ApiAddress::Tcp(address)) => address,
+            Some(ApiAddress::Unix(path)) if !path.parent().is_some_and(Path::is_dir) => {
+                return Err(format!("the directory of {} does not exist", path.display()).into());
+            }
+            _ => continue,
+        };
+        let is_any = |it: &HostPort| matches!(it.host, Host::Ip(ip) if ip.is_unspecified());
+        let overlaps = |it: &&HostPort| {
+            it.port == address.port && (*it == address || is_any(it) || is_any(address))
+        };
+        if address.port != 0 && bound.iter().filter(overlaps).count() > 1 {
             return Err(format!("two listeners cannot both have {address}").into());
         }
-        if let config::address::Host::Ip(ip) = address.host {
+        if let Host::Ip(ip) = address.host {
             std::net::TcpListener::bind((ip, 0))
                 .map_err(|error| format!("{ip} cannot be bound: {error}"))?;
         }
@@ -124,8 +139,9 @@ impl ConfigFile {
             if matches!(origin, Origin::Environment { .. } | Origin::Flag { .. }) {
                 return Err(format!("{key} is set by the {origin}").into());
             }
-            text = config::with_setting(&text, section, name, &value)
-                .ok_or(format!("its {section} section is not in block style"))?;
+            text = config::with_setting(&text, section, name, &value).ok_or(format!(
+                "the way that its {section} section is written needs an edit by hand"
+            ))?;
         }
         let edited = config::load_edited(&self.sources, path, &text).map_err(|it| describe(&it))?;
         swarm::check(&edited.settings.ipfs)?;

@@ -13,6 +13,7 @@ use ipfs_kit_actors::content::store::{CollectError, CollectNow, Remove, scrub};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{self, Codec};
+use ipfs_kit_core::access::Scope;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
@@ -144,9 +145,23 @@ fn describe_dir(dir: DirStat, blocks: &BlockStore) -> ops::StoreDir {
 }
 
 impl Handles<ops::BlockRm, Caller> for Context {
-    async fn handle(&self, request: CidRequest, _: Caller) -> Result<BlockRemoved, Failure> {
+    async fn handle(&self, request: CidRequest, caller: Caller) -> Result<BlockRemoved, Failure> {
         let remove = Remove { cid: request.cid.to_cid() };
         let removed = self.store.ask_within(remove, COLLECT_DEADLINE).await;
+        // A root's CID is enough to read it, so only those who can see its pin may learn it.
+        if let Ok(Err(CollectError::Kept { cid, root })) = &removed
+            && !caller.principal.has(Scope::Admin)
+            && self
+                .ask_for::<ops::PinStatus>(CidRequest { cid: root.clone() }, caller)
+                .await
+                .is_err()
+        {
+            return Err(failure(
+                Code::Conflict,
+                format!("{cid} is part of content that is pinned or held on this node"),
+            )
+            .hint("garbage collection removes it when nothing keeps it"));
+        }
         removed.map_err(|error| busy(&error))?.map_err(|error| collect_failure(&error))?;
         Ok(BlockRemoved { cid: request.cid })
     }

@@ -233,8 +233,9 @@ fn ipld_failure(error: &IpldError) -> Failure {
         IpldError::TooLarge { .. } | IpldError::TooManyValues { .. } => {
             failure(Code::TooLarge, message).hint("use `add`, which splits larger data into blocks")
         }
-        IpldError::Encode { .. } => failure(Code::Codec, message)
-            .hint("dag-cbor and dag-json can encode any value; dag-pb and raw can't"),
+        IpldError::Encode { .. } => {
+            failure(Code::Codec, message).hint("dag-cbor can encode any value")
+        }
         IpldError::Decode { .. } | IpldError::DagPb { .. } => {
             failure(Code::Codec, message).hint("specify the data's actual codec, or fix the data")
         }

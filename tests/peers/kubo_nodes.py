@@ -52,8 +52,8 @@ def kubo_rpc(kubo):
     return Rpc(kubo, int((kubo.directory / "api").read_text().rpartition("/")[2]))
 
 
-def own_rpc(network):
-    own = network.keep(OwnPeer(network.options.program, network.path()))
+def own_rpc(network, *init):
+    own = network.keep(OwnPeer(network.options.program, network.path(), *init))
     own.environment["IPFS_KIT_KUBO_LISTEN"] = "127.0.0.1:0"
     return Rpc(own, own.up(bootstrap=None).port_of("kubo"))
 

@@ -56,6 +56,7 @@ def write_inputs(directory):
         "large": generator.randbytes(1_500_000),
         "value.json": b'{"a":1,"b":{"c":[true,null,"text"]}}',
         "unsorted.json": rb'{"b":1,"a":[1,{"x":[]},[2,3],{}],"s":"<\u00e9\n\/\u2028[","f":1.50,"g":1e3}',
+        "slash.json": b'{"a":{"/":"index.html"}}',
         "label.cbor": bytes.fromhex("a2616162ff416162d82a4700015500026869"),
         "tree/a.txt": b"a\n",
         "tree/.hidden": b"hidden\n",

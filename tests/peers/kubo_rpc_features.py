@@ -5,8 +5,8 @@ import select
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.nodes import http_request, wait_for
-from kubo_nodes import EMPTY_DIRECTORY, Rpc, on_both, own_rpc
+from harness.nodes import http_request, listen_options, wait_for
+from kubo_nodes import EMPTY_DIRECTORY, Rpc, kubo_rpc, on_both, own_rpc, stopped_kubo
 from pinning_nodes import standalone
 from servers import http_server
 
@@ -45,6 +45,20 @@ def the_empty_directory_is_always_there(network):
         lines(own_rpc(network), command[0], f"/ipfs/{EMPTY_DIRECTORY}", *command[1:], timeout="20s")
 
 
+def a_kept_block_does_not_reveal_a_root_of_another_user(network):
+    for init in ([], [*listen_options(), "--role", "master"]):
+        rpc = own_rpc(network, *init)
+        for name in (names := ["alice", "bob"]):
+            rpc.node.call("user.add", name=name)
+        tokens = [rpc.node.call("api.token.create", name=it, user=it, scopes=["pin", "files"]) for it in names]
+        alice, bob = (rpc.with_token(it["token"]) for it in tokens)
+        lines(alice, "files/mkdir", "/empty")
+        file, directory = (it["Hash"] for it in lines(alice, "add", data=b"known", wrap_with_directory=True))
+        for block, root in {EMPTY_DIRECTORY: lines(alice, "files/flush")[0]["Cid"], file: directory}.items():
+            assert all(root not in lines(other, "block/rm", block)[0]["Error"] for other in (bob, rpc))
+        assert directory in lines(alice, "block/rm", file)[0]["Error"]
+
+
 def an_absent_root_is_reported_and_the_others_are_pinned(network):
     def work(rpc):
         # A header with the roots "abc" and "abd" as raw blocks, and the first of them.
@@ -76,6 +90,26 @@ def encodings_are_those_of_kubo(network):
             yield encoded, rpc.post("multibase/decode", data=encoded), rpc.post("multibase/transcode", data=encoded)
 
     agree(network, lambda rpc: list(work(rpc)))
+
+
+def directories_are_sharded_as_configured(network):
+    def work(rpc):
+        for fanout in ([], ["--max-hamt-fanout=64"]):
+            yield kubo.text("--api", rpc.multiaddr, "add", "-Qr", *fanout, directory)
+        for number in range(12):
+            lines(rpc, "files/write", f"/d/{number}", create=True, parents=True, data=b"x")
+        lines(rpc, "files/write", "/d/large", create=True, data=bytes(1_500_000))
+        yield lines(rpc, "files/flush", "/d")
+        lines(rpc, "files/rm", "/d/3")
+        yield lines(rpc, "files/flush", "/d")
+
+    settings = {"UnixFSHAMTDirectorySizeThreshold": "100B", "UnixFSHAMTDirectoryMaxFanout": 16, "UnixFSFileMaxLinks": 3}
+    kubo, own, directory = stopped_kubo(network), own_rpc(network), network.directory(30)
+    # Kubo reads the threshold only when it starts.
+    kubo.configure({"Import": settings})
+    lines(own, "config", "Import", json.dumps(settings), json=True)
+    results = [list(work(rpc)) for rpc in (kubo_rpc(kubo), own)]
+    assert results[0] == results[1], results
 
 
 def offline_reads_only_from_the_cluster(network):
@@ -115,7 +149,7 @@ def waiting_requests_block_nobody(network):
     rpc = own_rpc(network)
     rpc.node.environment["IPFS_KIT_KUBO_REQUESTS"] = "1"
     rpc = restarted(rpc)
-    [refused], _, _ = select.select(list(wait(5)), [], [], 60)
+    [refused], _, _ = select.select(list(wait(3)), [], [], 60)
     assert b"retry-after" in refused.recv(4096).lower() and lines(rpc, "version")
 
 
@@ -144,6 +178,7 @@ def configuration_changes_are_checked_and_durable(network):
     wrong["Addresses.Gateway"] = "/ip4/192.0.2.1/tcp/8080"
     for key, value in wrong.items():
         error(admin, "config", key, json.dumps(value), json=True)
+    error(admin, "config", "Addresses.Gateway", "/unix/no/such/socket")
     assert file.read_text() == before
     file.write_text("[")
     assert lines(rpc, "bootstrap/list") and "E_CONFIG" in error(rpc, "bootstrap/add", kubo.address())
@@ -176,7 +211,8 @@ def rsa_keys_move_both_ways(network):
         assert rpc.node.run("key", "export", "--format", key_format, "-o", "-", number) == file.read_bytes()
     name = lines(rpc, "key/gen", "own", type="rsa")[0]["Id"]
     rpc = restarted(rpc)
-    assert kubo.text("key", "import", "own", stdin=rpc.node.run("key", "export", "-o", "-", "own")) == name
+    file.write_bytes(rpc.node.run("key", "export", "-o", "-", "own"))
+    assert kubo.text("key", "import", "own", file) == name
     rpc.node.connect(kubo)
     rpc.node.wait_for_dht(1)
     lines(rpc, "name/publish", ABSENT, key="own", resolve=False)
@@ -237,8 +273,10 @@ def a_waiting_service_is_dialled_and_told_who_has_the_root(network):
 CASES = [
     a_waiting_service_is_dialled_and_told_who_has_the_root,
     the_empty_directory_is_always_there,
+    a_kept_block_does_not_reveal_a_root_of_another_user,
     an_absent_root_is_reported_and_the_others_are_pinned,
     encodings_are_those_of_kubo,
+    directories_are_sharded_as_configured,
     offline_reads_only_from_the_cluster,
     waiting_requests_block_nobody,
     webui_and_companion_work_with_the_network_off,

@@ -185,8 +185,8 @@ async fn blocks_are_put_read_and_deleted_unless_something_keeps_them() {
     put.refused(2, "E_TOO_LARGE", &["2097152 bytes for a block", "ipfs-kit add"]);
     let put = node.run(&["block", "put", "--cid-codec", "dag-cbor", text(&loose)]).await;
     put.refused(2, "E_CODEC", &["is not valid for its codec"]);
-    let put = node.run(&["block", "put", "--cid-codec", "cbor", text(&loose)]).await;
-    put.refused(2, "E_CODEC", &["unknown codec \"cbor\"", "dag-cbor"]);
+    let put = node.run(&["block", "put", "--cid-codec", "git-raw", text(&loose)]).await;
+    put.refused(2, "E_CODEC", &["unknown codec \"git-raw\"", "dag-cbor"]);
     let put = node.run(&["block", "put", "--mhtype", "md5", text(&loose)]).await;
     put.refused(2, "E_HASH", &["md5", "sha2-256"]);
     node.run(&["block", "put", "no/such"]).await.refused(3, "E_PATH", &["no/such"]);

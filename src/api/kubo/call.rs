@@ -99,7 +99,9 @@ impl Call {
         }
         check_arguments(command, arguments.len(), upload.is_multipart())?;
         let upload = Mutex::new(Some(upload));
-        let import = shared.settings.import.read(Import::clone);
+        let mut import = shared.settings.import.read(Import::clone);
+        // Kubo ignores it for the mutable files.
+        import.shape.file_links.take_if(|_| command.paths != ["add"]);
         let mut call =
             Self { import, shared, node, arguments, options, cids: CidStyle::default(), upload };
         let path = command.paths[0];

@@ -8,6 +8,7 @@ use ipfs_kit_interface::Failure;
 use ipfs_kit_interface::shared::Shared;
 use ipfs_kit_model::access::{Need, Scope};
 use ipfs_kit_model::ops::CallerInfo;
+use ipfs_kit_model::quantity;
 use serde_json::{Map, Value, json};
 
 use crate::access::lacks_admin;
@@ -30,6 +31,7 @@ pub trait SettingsFile: Send + Sync {
 #[derive(Clone, Copy)]
 enum Form {
     Same,
+    Size,
     Negated,
     Multiaddr,
     Peers,
@@ -48,7 +50,7 @@ const KEYS: [(&str, &str, Form, Need); 17] = [
     ("Bitswap.ServerEnabled", "ipfs.serve", Form::Same, Need::Admin),
     ("Bootstrap", "ipfs.bootstrap", Form::Same, Need::Local),
     ("Datastore.GCPeriod", "storage.gc_interval", Form::Same, Need::Admin),
-    ("Datastore.StorageMax", "storage.max", Form::Same, Need::Admin),
+    ("Datastore.StorageMax", "storage.max", Form::Size, Need::Admin),
     ("Discovery.MDNS.Enabled", "ipfs.mdns", Form::Same, Need::Local),
     ("Gateway.ExposeRoutingAPI", "gateway.routing", Form::Same, Need::Admin),
     ("Gateway.NoFetch", "gateway.fetch", Form::Negated, Need::Admin),
@@ -96,6 +98,12 @@ impl Form {
     fn show(self, setting: &Value) -> Value {
         match self {
             Self::Same => setting.clone(),
+            Self::Size => match setting.as_str().and_then(|it| quantity::parse_size(it).ok()) {
+                Some(bytes) if bytes % 1_000_000_000 == 0 => {
+                    json!(format!("{}GB", bytes / 1_000_000_000))
+                }
+                _ => setting.clone(),
+            },
             Self::Negated => json!(setting != true),
             Self::Multiaddr => json!(
                 setting
@@ -131,7 +139,7 @@ impl Form {
     /// `None` if the value has another form.
     fn setting(self, value: &Value) -> Option<Value> {
         Some(match (self, value) {
-            (Self::Same, _) | (_, Value::Null) => value.clone(),
+            (Self::Same | Self::Size, _) | (_, Value::Null) => value.clone(),
             (Self::Negated, _) => json!(!value.as_bool()?),
             (Self::Multiaddr, Value::Array(list)) if list.len() < 2 => self.setting(&value[0])?,
             (Self::Multiaddr, _) => json!(match Vec::from_iter(value.as_str()?.split('/'))[..] {
@@ -165,6 +173,12 @@ impl Form {
             }
         })
     }
+}
+
+pub(crate) fn check(caller: &CallerInfo, need: Need, what: &str) -> Result<(), Error> {
+    let is_allowed =
+        caller.scopes.contains(&Scope::Admin) || (need == Need::Local && caller.token.is_none());
+    if is_allowed { Ok(()) } else { Err(lacks_admin(&format!("changing {what}"))) }
 }
 
 /// Refuses a change that no setting would keep.
@@ -228,11 +242,7 @@ impl Config {
         for (key, setting, form, need) in KEYS {
             let value = get(&new, key).unwrap_or_default();
             if Some(value) != get(&old, key) {
-                if !(caller.scopes.contains(&Scope::Admin)
-                    || need == Need::Local && caller.token.is_none())
-                {
-                    return Err(lacks_admin(&format!("changing {key}")));
-                }
+                check(caller, need, key)?;
                 let invalid = || {
                     failed(format!(
                         "failed to set config value: {key} cannot be {value} (maybe use --json?)"

@@ -32,12 +32,17 @@ impl Import {
     /// Reads `NAME=VALUE` items.
     pub(crate) fn parse<'a>(items: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let mut import = Self::default();
+        let mut is_v0 = false;
         for item in items {
+            is_v0 |= item == "CidVersion=0";
             let (name, value) = item.split_once('=').unwrap_or((item, ""));
             if !NAMES.contains(&name) {
                 return Err(format!("{name:?} is not one of {}", NAMES.join(", ")));
             }
             import.set(name, value).ok_or_else(|| format!("{name} cannot be {value:?}"))?;
+        }
+        if is_v0 && import.hash.is_some() {
+            return Err("CIDv0 only supports sha2-256".to_owned());
         }
         import.shape.apply(Profile::UnixfsV0_2015.params()).map_err(|error| error.to_string())?;
         Ok(import)

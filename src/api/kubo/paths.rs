@@ -128,7 +128,9 @@ impl Call {
     /// A path for the operations on UnixFS, which follow no links of other codecs.
     pub(crate) async fn unixfs_path(&self, path: &ContentPath) -> Result<String, Error> {
         match &path.cid {
-            Some(root) if Codec::of(&root.to_cid()) != Some(Codec::DagPb) => {
+            Some(root)
+                if !path.names.is_empty() && Codec::of(&root.to_cid()) != Some(Codec::DagPb) =>
+            {
                 Ok(self.resolve(path).await?.0.to_string())
             }
             _ => Ok(path.escaped()),

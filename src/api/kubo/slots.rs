@@ -19,8 +19,9 @@ const WAITING_AFTER: Duration = Duration::from_millis(200);
 /// How long a new request waits for a slot.
 const QUEUE_TIME: Duration = Duration::from_secs(2);
 
-/// Commands that may have taken effect, and so are never refused once they have begun.
-const CHANGES: [&str; 5] = ["block/rm", "files/", "name/publish", "pin/", "routing/provide"];
+/// Commands that are not safe to repeat, and so are never refused once they have begun.
+const CHANGES: [&str; 6] =
+    ["block/rm", "files/cp", "name/publish", "pin/remote/add", "pin/rm", "pin/update"];
 
 pub(crate) struct Slots {
     working: Arc<Semaphore>,
@@ -61,7 +62,7 @@ impl Slots {
             Err(_) => {
                 match Arc::clone(&self.waiting).try_acquire_owned() {
                     Ok(waiting) => slot = waiting,
-                    Err(_) if CHANGES.iter().any(|it| command.starts_with(it)) => {
+                    Err(_) if CHANGES.contains(&command) => {
                         return answer.await.map(|it| holding(it, slot));
                     }
                     Err(_) => return Err(busy("that wait for content")),

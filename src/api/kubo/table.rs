@@ -212,6 +212,7 @@ commands! {
 /// Kubo's other commands, each with those below it, and what to do instead.
 pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["bitswap/ledger"], "`ipfs-kit bitswap stat` shows the totals"),
+    (&["config/profile"], "use `config/profile/apply`"),
     (&["dht", "object"], "Kubo has deprecated it; use `routing`, `dag` or `files`"),
     (&["diag", "log"], "see `ipfs-kit status`, the metrics and the node's log"),
     (&["filestore"], "content is always copied into the block store"),

@@ -30,6 +30,13 @@ fn a_setting_is_added_and_the_rest_stays() {
 }
 
 #[test]
+fn the_items_of_a_list_keep_their_comments() {
+    let after =
+        with_setting("s:\n  n: # all\n  - a # one\n  - b # two\n", "s", "n", &json!(["c", "b"]));
+    assert_eq!(after.unwrap(), "s:\n  n: # all\n    - \"c\"\n    - \"b\" # two\n");
+}
+
+#[test]
 fn json_stays_json() {
     let after = edited(r#"{"name": "a", "api": {"expose": true}}"#).unwrap();
     let wanted = json!({"name": "a", "api": {"expose": true, "listen": "127.0.0.1:1"}});

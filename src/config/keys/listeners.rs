@@ -209,7 +209,7 @@ pub(super) const LISTENERS: &[Key] = &[
         "kubo.requests",
         Form::Count(1, 1 << 20),
         "256",
-        "Kubo RPC requests in progress; more fail with E_BUSY. Four times as many may wait for content.",
+        "Kubo RPC requests in progress; more fail with E_BUSY. Twice as many may wait for content.",
     ),
     key(
         "kubo.import",

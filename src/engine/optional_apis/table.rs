@@ -126,9 +126,9 @@ fn kubo_spec(node: &Settings, context: Context) -> Result<Option<Spec>, EngineEr
     let config = kubo::Config::new(Box::new(context.file), &import).map_err(|reason| {
         EngineError::ListenerSetting { section: "kubo", key: "import", reason }
     })?;
-    // Their sockets must leave file descriptors to the block store.
+    // Waiting requests must leave file descriptors to the block store, and bitswap sessions to other fetches.
     let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    let waiting = (4 * settings.requests).min(descriptors.map_or(usize::MAX, |it| it as usize / 4));
+    let waiting = (2 * settings.requests).min(descriptors.map_or(usize::MAX, |it| it as usize / 4));
     let options = kubo::Options {
         settings: Arc::new(config),
         requests: settings.requests,

@@ -9,11 +9,11 @@ use super::setup::{self, FORGED, SWARM};
 use crate::harness::Place;
 
 #[test]
-fn beyond_its_scopes_the_anonymous_caller_has_only_the_swarm_keys_names_and_block_list() {
+fn beyond_its_scopes_the_anonymous_caller_has_only_the_swarm_keys_names_services_and_block_list() {
     let swarm = ["swarm.", "bitswap.", "pubsub.", "routing."];
     for info in ops::ALL.iter().filter(|info| info.need == Need::Local) {
         let in_group = |group: &str| info.name.starts_with(group);
-        let is_own = swarm.into_iter().chain(["key.", "name."]).any(in_group);
+        let is_own = swarm.into_iter().chain(["key.", "name.", "service."]).any(in_group);
         assert!(is_own || ["store.ls", "store.verify"].contains(&info.name), "{}", info.name);
         assert_ne!(info.name, "key.export");
     }
@@ -28,9 +28,8 @@ async fn only_the_kubo_and_cluster_apis_serve_a_caller_without_a_token_and_only_
     let client = Client::of(&worker);
     let mut cases = cases::all(&setup::seed(&client, &master, &client.operator()).await);
 
-    let write = Case::new(Api::Kubo, "POST /api/v0/config?arg=Bootstrap&arg=x", "");
-    let response = client.send(&write, "").await;
-    assert!(response.status == 500 && response.body.contains("read-only"), "{response:?}");
+    let write = Case::new(Api::Kubo, "POST /api/v0/config?arg=Datastore.StorageMax&arg=1GB", "");
+    client.send(&write, "").await.assert_lacks(Need::Admin.scope());
     let export = Case::new(Api::Kubo, "POST /api/v0/key/export?arg=self", "");
     let response = client.send(&export, "").await;
     assert!(response.status == 500 && response.body.contains("does not support"), "{response:?}");

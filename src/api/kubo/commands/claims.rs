@@ -80,7 +80,11 @@ pub(super) async fn prepare(call: &Call, cid: &Cid, direct: bool) -> Result<(), 
             pin: false,
             lease: true,
         };
-        call.node().put(block, options).await?;
+        match call.node().put(block, options).await {
+            // The `files` scope is enough to link it, if it is stored.
+            Err(failure) if failure.code != Code::NotPermitted => return Err(failure.into()),
+            _ => {}
+        }
     }
     if call.is_offline() && !direct { call.check_complete(cid).await } else { Ok(()) }
 }

@@ -3,17 +3,23 @@
 use std::sync::Arc;
 
 use ipfs_kit_content::ipns::Name;
+use ipfs_kit_model::access::Need;
 use ipfs_kit_model::ops::{self, Nothing};
 use serde_json::{Map, Value, json};
 
 use super::network::peer_address;
 use crate::call::Call;
-use crate::config::{get, set, texts};
+use crate::config::{check, get, set, texts};
 use crate::error::{Error, failed};
 use crate::reply::{Outcome, Reply};
 
 const FILE_BYTES_MAX: usize = 256 << 10;
 const AUTO: &str = "auto";
+
+/// Every change needs at least this, so a refusal does not depend on the values.
+async fn check_may_edit(call: &Call) -> Result<(), Error> {
+    check(&call.run::<ops::Whoami>(Nothing {}).await?, Need::Local, "the configuration")
+}
 
 async fn edit<T: Send + 'static>(
     call: &Call,
@@ -88,6 +94,7 @@ fn merge(old: &mut Value, new: Value) {
 }
 
 pub(crate) async fn replace(call: Call) -> Outcome {
+    check_may_edit(&call).await?;
     let file = call.upload()?.only_file("the configuration", FILE_BYTES_MAX).await?;
     let new = ipfs_kit_content::text::decode(file.to_vec())
         .and_then(|it| it.trim_start_matches('\u{feff}').parse().ok());
@@ -101,6 +108,7 @@ pub(crate) async fn replace(call: Call) -> Outcome {
 }
 
 pub(crate) async fn apply_profile(call: Call) -> Outcome {
+    check_may_edit(&call).await?;
     let any_port = "/ip4/127.0.0.1/tcp/0";
     let changes = match call.argument(0) {
         "unixfs-v0-2015" | "legacy-cid-v0" => json!({ "Import": { "CidVersion": 0 } }),
@@ -152,6 +160,7 @@ fn bootstrap_entry(text: &str) -> Result<String, Error> {
 }
 
 pub(crate) async fn bootstrap_add(call: Call) -> Outcome {
+    check_may_edit(&call).await?;
     edit(&call, |config, arguments| {
         let added =
             arguments.iter().map(|it| bootstrap_entry(it)).collect::<Result<Vec<_>, _>>()?;
@@ -167,6 +176,7 @@ pub(crate) async fn bootstrap_add(call: Call) -> Outcome {
 }
 
 pub(crate) async fn bootstrap_rm(call: Call) -> Outcome {
+    check_may_edit(&call).await?;
     let (is_all, known) =
         (call.flag("all") || call.arguments == ["all"], call.shared.config.well_known[0]);
     edit(&call, move |config, arguments| {
@@ -205,6 +215,7 @@ async fn edit_peering(call: &Call, change: fn(&mut Vec<Value>, &str, &str)) -> O
 }
 
 pub(crate) async fn peering_add(call: Call) -> Outcome {
+    check_may_edit(&call).await?;
     let reply = edit_peering(&call, |peers, id, address| {
         peers.push(json!({ "ID": id, "Addrs": [address] }))
     })
@@ -218,5 +229,6 @@ pub(crate) async fn peering_add(call: Call) -> Outcome {
 }
 
 pub(crate) async fn peering_rm(call: Call) -> Outcome {
+    check_may_edit(&call).await?;
     edit_peering(&call, |peers, id, _| peers.retain(|peer| peer["ID"] != id)).await
 }

@@ -25,7 +25,11 @@ pub(crate) async fn get(call: Call) -> Outcome {
     let (cid, names) = call.resolve(&path).await?;
     let within = names.iter().fold(cid.to_string(), |path, name| path + "/" + name);
     let codec = call.text("output-codec").unwrap_or_default().to_owned();
-    let value = call.node().value(within, codec).await;
+    let mut value = call.node().value(within.clone(), codec.clone()).await;
+    if codec == "dag-json" && value.as_ref().is_err_and(|it| it.code == Code::Codec) {
+        // Kubo also prints a map with the reserved key `/`.
+        value = call.node().value(within, "json".to_owned()).await.or(value);
+    }
     Ok(Reply::bytes(value.map_err(|failure| call.if_missing(&cid, failure.into()))?, TEXT))
 }
 

@@ -13,7 +13,7 @@ use ipfs_kit_model::ops::{
 use ipfs_kit_model::pin::ContentKind;
 use serde_json::{Value, json};
 
-use super::{read, store};
+use super::{claims, read, store};
 use crate::call::Call;
 use crate::error::{Error, failed};
 use crate::formats;
@@ -260,8 +260,11 @@ pub(crate) async fn cp(call: Call) -> Outcome {
         to.push_str(from.rsplit('/').next().unwrap_or_default());
     }
     let from = if from.is_empty() { "/".to_owned() } else { from };
-    if call.is_offline() && from.starts_with("/ipfs/") {
-        call.check_complete(&call.resolve_text(&from).await?).await?;
+    if from.starts_with("/ipfs/") {
+        let root = call.resolve_text(&from).await;
+        let root =
+            root.map_err(|error| failed(format!("cp: cannot get node from path {from}: {error}")))?;
+        claims::prepare(&call, &root, false).await?;
     }
     let (parents, force) = (call.flag("parents"), call.flag("force"));
     let request = FilesCpRequest {

@@ -106,6 +106,7 @@ pub(crate) async fn peers(call: Call) -> Outcome {
             // Streams are not tracked, but clients iterate over this field.
             value["Streams"] = json!([]);
         }
+        value["Identify"] = json!({ "ID": "", "PublicKey": "", "Addresses": null, "AgentVersion": "", "Protocols": null });
         if shows("identify") {
             value["Identify"] = json!({ "ID": peer.peer, "AgentVersion": peer.agent });
         }

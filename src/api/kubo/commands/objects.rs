@@ -31,7 +31,9 @@ async fn patch(call: &Call, mut child: Option<(Cid, u64)>) -> Outcome {
     let (root, names) =
         (call.resolve_text(call.argument(0)).await?.to_cid(), clean(call.argument(1)));
     if !(1..=DEPTH_MAX).contains(&names.len()) {
-        return Err(failed(format!("the link's path must have 1 to {DEPTH_MAX} names")));
+        return Err(failed(format!(
+            "the link's path must have 1 to {DEPTH_MAX} names besides . and .."
+        )));
     }
     let (mut next, mut parents) = (Some(root), Vec::new());
     for name in &names {

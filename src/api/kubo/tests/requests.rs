@@ -61,7 +61,7 @@ async fn requests_that_do_not_fit_the_table_are_refused_by_name() {
     for (command, status, text) in [
         ("nonsense", 404, "404 page not found"),
         ("version/nonsense", 404, "404 page not found"),
-        ("pin/remote/ls", 500, "does not support pin/remote/ls"),
+        ("p2p/ls", 500, "does not support p2p/ls"),
         ("cat", 400, "argument \"ipfs-path\" is required"),
         ("add", 400, "file argument 'path' is required"),
         ("block/stat?arg=a&arg=b", 400, "expected 1 argument(s), got 2"),
@@ -70,7 +70,7 @@ async fn requests_that_do_not_fit_the_table_are_refused_by_name() {
         ("stats/bw?t=x", 400, "the option \"t\" of stats/bw"),
         ("files/read?length=1&n=1", 400, "argument \"path\" is required"),
         ("version?enc=xml", 400, "the option \"enc\""),
-        ("cat?arg=a&offline=true", 400, "the option \"offline\" of cat"),
+        ("ping?arg=a&offline=true", 400, "the option \"offline\" of ping"),
         ("version?offline=true", 200, "Version"),
         ("cat?arg=a&o=x", 400, "could not convert value \"x\" to type \"int\""),
         ("cat?arg=a&o=1&offset=2", 400, "only a single value"),

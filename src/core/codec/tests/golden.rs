@@ -127,8 +127,16 @@ fn current() -> Samples {
 }
 
 /// Enums that only exist as JSON, where variants are names.
-const JSON_ONLY: [&str; 7] =
-    ["AddEvent", "Form", "NetworkMode", "Plain", "Reachability", "TopicLine", "VerifyLine"];
+const JSON_ONLY: [&str; 8] = [
+    "AddEvent",
+    "Form",
+    "NetworkMode",
+    "Plain",
+    "Reachability",
+    "ServicePinStatus",
+    "TopicLine",
+    "VerifyLine",
+];
 
 fn crate_directory() -> PathBuf {
     std::env::var_os("CARGO_MANIFEST_DIR").unwrap().into()
