@@ -2329,7 +2329,7 @@ class Operations:
 
         Runs ``key.gen``.
 
-        :param name: The key's name on this node: up to 64 letters, digits, dots, hyphens and underscores.
+        :param name: The key's name on this node: up to 160 bytes, without a slash or a leading dot.
         :return: A result with ``id``, ``name``.
         """
 
@@ -2371,7 +2371,7 @@ class Operations:
 
         Runs ``key.rm``.
 
-        :param name: The key's name on this node: up to 64 letters, digits, dots, hyphens and underscores.
+        :param name: The key's name on this node: up to 160 bytes, without a slash or a leading dot.
         :return: A result with ``id``, ``name``.
         """
 
@@ -3495,6 +3495,73 @@ class Operations:
     @forwarded
     def save_car(self, cid: Any, path: Any, *, correlation_id: str | None = None) -> Result:
         """Writes a DAG as CAR."""
+
+    @forwarded
+    def service_ls(self, *, correlation_id: str | None = None) -> Result:
+        """List the remotes that are pinning services.
+
+        Runs ``service.ls``.
+
+        :return: A result with ``files``, ``items``.
+        """
+
+    @forwarded
+    def service_pin_add(self, service: str, cid: str, *, name: str = "", correlation_id: str | None = None) -> Result:
+        """Ask a pinning service to pin a root, without a claim.
+
+        Runs ``service.pin.add``.
+
+        :param service: The remote's name.
+        :param cid: The root CID of the DAG.
+        :param name: The pin's name at the service.
+        :return: A result with ``cid``, ``delegates``, ``id``, ``name``, ``status``.
+        """
+
+    @forwarded
+    def service_pin_ls(
+        self,
+        service: str,
+        *,
+        after: str | None = None,
+        cids: Sequence[str] | None = None,
+        limit: int | None = None,
+        name: str | None = None,
+        statuses: Sequence[Literal["queued", "pinning", "pinned", "failed", "unknown"]] | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """List the pins at a service that no cluster maintains (paginated).
+
+        Runs ``service.pin.ls``.
+
+        :param service: The remote's name.
+        :param after: The ``next`` of the previous page.
+        :param cids: Only pins of these roots; empty means any. Services accept at most 10.
+        :param limit: Page size; at most 1000.
+        :param name: Only pins with exactly this name.
+        :param statuses: Only pins with one of these statuses; empty means any.
+        :return: A result with ``count``, ``items``, ``next``.
+        """
+
+    @forwarded
+    def service_pin_rm(self, service: str, id: str, *, correlation_id: str | None = None) -> Result:
+        """Remove a pin at a service that no cluster maintains.
+
+        Runs ``service.pin.rm``.
+
+        :param service: The remote's name.
+        :param id: The service's request ID.
+        """
+
+    @forwarded
+    def service_pin_show(self, service: str, id: str, *, correlation_id: str | None = None) -> Result:
+        """Show a pin at a service that no cluster maintains.
+
+        Runs ``service.pin.show``.
+
+        :param service: The remote's name.
+        :param id: The service's request ID.
+        :return: A result with ``cid``, ``delegates``, ``id``, ``name``, ``status``.
+        """
 
     @forwarded
     def stat(self, path: str, *, correlation_id: str | None = None) -> Result:
