@@ -187,10 +187,15 @@ fn ipld_target(codec: Codec, bytes: &[u8]) {
 
 pub fn dag_cbor(bytes: &[u8]) {
     ipld_target(Codec::DagCbor, bytes);
+    let is_valid = ipld::transcode(Codec::DagCbor, bytes, Codec::DagCbor).is_ok();
+    assert!(ipld::decode_lossy(Codec::DagCbor, bytes).is_err() || is_valid);
 }
 
 pub fn dag_json(bytes: &[u8]) {
     ipld_target(Codec::DagJson, bytes);
+    if let Ok(indented) = ipld::transcode(Codec::Json, bytes, Codec::Json) {
+        ipld::decode(Codec::Json, &indented).expect("indenting keeps JSON valid");
+    }
 }
 
 fn values() -> Vec<Ipld> {
