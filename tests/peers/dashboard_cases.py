@@ -3,6 +3,7 @@
 import os
 import re
 import sys
+from html import escape
 from pathlib import Path
 from urllib.parse import quote
 
@@ -10,22 +11,25 @@ from clients_browser import HOSTILE_NAMES
 from dashboard_tab import Tab
 from harness.nodes import IpfsKit, listen_options, wait_for
 from harness.runner import parser_of, run
+from services_s3 import KEYS, Bucket
 
 MARKUP = "\"'></script><img src=x onerror=ran=1><b>\u202e"
 PINS = ("sensor-archive", "field-recordings", "site-backup", "model-weights", "orthophotos", "lab-notebooks")
+PAGE_ROWS = 50
 HOLDERS = "[aria-label=Holders]"
 
 
 class Member(IpfsKit):
     """A node that serves the dashboard, and may run `sh` for tasks."""
 
-    def __init__(self, network, name, *init):
+    def __init__(self, network, name, *init, **environment):
         init = ("--name", name, *listen_options(), "--storage-max", "256MiB", *init)
         super().__init__(network.options.program, network.path(), *init)
         self.name = name
         self.environment |= {
             "IPFS_KIT_DASHBOARD_LISTEN": "127.0.0.1:0",
             "IPFS_KIT_TASKS_PROGRAMS": os.path.realpath("/bin/sh"),
+            **environment,
         }
         network.keep(self).up()
         wait_for("the dashboard listens", lambda: self.run("-q", "dashboard", check=False))
@@ -43,9 +47,11 @@ class Member(IpfsKit):
         wait_for(f"task {number} is {state}", lambda: self.call("task.show", id=int(number))["state"] == state)
 
 
-def start_cluster(network, masters, workers):
-    """Returns the members by name: master-1, worker-1 and so on."""
-    first = Member(network, "master-1", "--role", "master", "--zone", "rack-1", "--replicas", min(2, workers or 1))
+def start_cluster(network, masters, workers, **environment):
+    """Returns the members by name: master-1, worker-1 and so on. The first gets the environment variables."""
+    first = Member(
+        network, "master-1", "--role", "master", "--zone", "rack-1", "--replicas", min(2, workers or 1), **environment
+    )
     members = {first.name: first}
     for role, numbers in (("master", range(2, masters + 1)), ("worker", range(1, workers + 1))):
         for number in numbers:
@@ -85,6 +91,7 @@ def fill(network, node):
         "overview": ("", "Transfers"),
         "members": ("members", "Role history"),
         "member": ("member?node=1", "Handled"),
+        "disks": ("disks", "worker-3"),
         "pins": ("pins", "survey"),
         "pin": (f"pin?cid={root}", "Harbour survey"),
         "tasks": ("tasks", "check-depths"),
@@ -186,11 +193,14 @@ def lose_the_quorum(tab, members, pages):
     first = age()
     tab.until("the state grows older", lambda: age() > first)
     assert all(name in tab.text("[aria-label=Members]") for name in members)
-    tour(tab, "no-quorum", {name: pages[name] for name in ("overview", "pins", "pin", "alerts")})
+    tour(tab, "no-quorum", {name: pages[name] for name in ("overview", "pins", "pin", "alerts", "disks")})
     tab.open("members", "worker-1")
     tab.inspect("no-quorum-members")
     tab.open("tasks", "E_NO_QUORUM")
     tab.inspect("no-quorum-tasks")
+    for page in ("remotes", "names", "users"):
+        tab.open(page, "E_NO_QUORUM")
+        assert not re.search("There are no|No records|No site", tab.text()), tab.text()
     tab.open("pins", "survey")
     tab.click("Upload")
     tab.see("needs a quorum", "#toast")
@@ -317,6 +327,10 @@ def a_standalone_node_and_its_logins(network):
         "members": ("members", "Handled"),
         "pins": ("pins", "quarterly"),
         "pin": (f"pin?cid={cid}", "quarterly"),
+        "disks": ("disks", "Directories of laptop"),
+        "remotes": ("remotes", "ipfs-kit remote add"),
+        "names": ("names", "No records"),
+        "users": ("users", "ipfs-kit api token create"),
         "files": ("content", "empty"),
         "content": (f"content?path={cid}", "Download"),
     }
@@ -340,12 +354,147 @@ def a_standalone_node_and_its_logins(network):
     tab.click("Upload")
     tab.see("needs the pin scope", "#toast")
     with tab.expecting_failures():
+        for page in ("remotes", "names", "users"):
+            tab.open(page, "E_NOT_PERMITTED")
+            assert not re.search("There are no|No records|No keys|No site", tab.text()), tab.text()
+        tab.see("to run ipfs-kit user ls")
+        tab.inspect("not-permitted")
         node.run("--yes", "api", "token", "revoke", "viewer")
         tab.see("Log in")
         tab.assert_no_errors()
 
 
-CASES = [a_standalone_node_and_its_logins, hostile_text, the_other_actions, a_cluster_through_failures]
+def remotes_backups_and_archived_pins(network):
+    def metrics():
+        (it,) = master.call("metrics")["remotes"]
+        return it["pending_pins"], it["backup_age_ms"] is not None, it["backup_due"]
+
+    bucket = Bucket(network)
+    master = start_cluster(network, masters=1, workers=0, **KEYS)["master-1"]
+    master.run("remote", "add", "offsite", "s3://b/kit", "--endpoint", bucket.url, "--backup-every", "never")
+    cid = master.text("-q", "add", "--name", "survey", network.file(300_000))
+    master.run("pin", "archive", cid)
+    tab = log_in(network, master)
+    tour(tab, "archived", {"pins": ("pins", "archived"), "pin": (f"pin?cid={cid}", f"ipfs-kit pin restore {cid}")})
+    tab.see("archived", ".heading")
+    assert tab.rows("Remote copies")[0].startswith("offsite stored")
+
+    tab.click("offsite")
+    tab.see("Last backup\nnever")
+    assert metrics() == (0, False, False)
+    tab.click("Back up")
+    tab.confirm("Back up", "ipfs-kit remote backup offsite")
+    tab.see(" ago", ".facts")
+    assert any("/backups/" in name for name in bucket.objects)
+    assert metrics() == (0, True, False)
+    tab.inspect("remotes")
+
+    refusal = f"<Error><Code>AccessDenied</Code><Message>{escape(MARKUP)}</Message></Error>"
+    bucket.intercept = lambda _: (403, refusal, {})
+    master.run("remote", "set", "offsite", "--backup-every", "1s")
+    master.call("pin.archive", cid=master.text("-q", "add", "--name", "late", network.file(1000)))
+    tab.see("Upload backlog\n1 pin")
+    tab.see("ipfs-kit remote check offsite", ".failure")
+    wait_for("a backup is due", lambda: metrics() == (1, True, True))
+    tab.assert_only_text()
+    tab.inspect("remotes-failing")
+    tab.open("pins", "archiving")
+    tab.see("offsite (pending)")
+    tab.assert_no_errors()
+
+
+def a_failed_disk(network):
+    good, bad = network.path(), network.path() / "<img><b>"
+    for directory in good, bad:
+        directory.mkdir(parents=True)
+    master = start_cluster(network, masters=1, workers=1, IPFS_KIT_STORAGE_DIRS=f"{good}=64MiB,{bad}")["master-1"]
+    tab = log_in(network, master)
+    tab.open("disks", bad.name)
+    assert [" active " in row for row in tab.rows("Directories")] == [True, True]
+    (bad / "ipfs-kit.marker").unlink()
+    tab.see("failed", "[aria-label=Directories] .status")
+    tab.see("disk failed", "[aria-label=Members]")
+    assert tab.rows("Members")[1].startswith("worker-1 none")
+    tab.assert_only_text()
+    tab.inspect("disks-failed")
+    tab.assert_no_errors()
+
+
+def assert_paged(tab, label, total):
+    """Checks that two pages of a table have each row once."""
+    pager = f'[aria-label="{label}"] + .pager a'
+    first = tab.rows(label)
+    assert len(first) == PAGE_ROWS
+    tab.click("Next page", pager)
+    tab.see("First page", pager)
+    names = [row.split()[0] for row in first + tab.rows(label)]
+    assert len(names) == len(set(names)) == total, names
+
+
+def names_and_users(network):
+    master = start_cluster(network, masters=1, workers=0)["master-1"]
+    root = add_directory(network, master, {"index.html": b"hello"})
+    master.call("key.gen", name="<img src=x onerror=ran=1>")
+    master.call("name.publish", key="<img src=x onerror=ran=1>", path=f"/ipfs/{root}/<b>")
+    master.call("user.add", name="alice", quota={"pins": 1, "bytes": 1 << 30})
+    master.call("user.add", name="w" * 64)
+    master.call("api.token.create", name="old", scopes=["read"], expires_in_ms=1000)
+    token = network.path()
+    token.touch(0o600)
+    token.write_text(master.call("api.token.create", name="laptop", user="alice", scopes=["pin"])["token"])
+    master.run("--token-file", token, "add", network.file(1000))
+    tab = log_in(network, master)
+    tour(tab, "few", {"names": ("names", f"/ipfs/{root}/<b>")})
+    tab.see("onerror", "[aria-label='IPNS records']")
+    tab.assert_only_text()
+    tour(tab, "few", {"users": ("users", "expired")})
+    assert "1 (at the limit) of 1 1000 B of 1.0 GiB" in tab.rows("Users")[0], tab.rows("Users")
+    assert tab.rows("Tokens")[0].startswith("laptop alice pin")
+
+    for name in (f"many-{number}" for number in range(PAGE_ROWS)):
+        master.call("user.add", name=name)
+        master.call("key.gen", name=name)
+        master.call("name.publish", key=name, path=root)
+    tab.open("names", "many-1")
+    assert_paged(tab, "IPNS records", PAGE_ROWS + 1)
+    assert_paged(tab, "Keys", PAGE_ROWS + 1)
+    tab.open("users", "many-1")
+    assert_paged(tab, "Users", PAGE_ROWS + 2)
+    # A bookmark from when the list was longer.
+    tab.open("users?users=500", "alice")
+    tab.assert_no_errors()
+
+
+def a_published_site(network):
+    master = start_cluster(network, masters=1, workers=0)["master-1"]
+    site = network.path()
+    site.mkdir()
+    for name in ("index.html", "news.html"):
+        (site / name).write_text(name)
+        master.run("publish", site, "--name", "handbook")
+    (listed,) = master.call("site.ls")["items"]
+    tab = log_in(network, master)
+    tab.open("names", listed["id"])
+    tab.see("handbook", "[aria-label='IPNS records']")
+    tab.click("1 other version", "summary")
+    tab.see(listed["versions"][1]["root"][-8:], "details")
+    assert "key missing" not in tab.text()
+    tab.inspect("sites")
+    tab.click("", "[aria-label=Sites] a")
+    tab.see("news.html")
+    tab.assert_no_errors()
+
+
+CASES = [
+    a_standalone_node_and_its_logins,
+    hostile_text,
+    the_other_actions,
+    remotes_backups_and_archived_pins,
+    a_failed_disk,
+    names_and_users,
+    a_published_site,
+    a_cluster_through_failures,
+]
 
 if __name__ == "__main__":
     parser = parser_of("dashboard.sh", "--chromium", "--axe")

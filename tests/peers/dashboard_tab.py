@@ -41,7 +41,10 @@ class Tab(Browser):
         self.call("Emulation.setScrollbarsHidden", hidden=True)
         self.resize(DESKTOP)
         if self.options.assets:
-            patterns = [{"urlPattern": f"*.{ending}", "requestStage": "Response"} for ending in ("js", "css")]
+            # By name, because the node generates commands.js.
+            patterns = [
+                {"urlPattern": f"*/{it.name}", "requestStage": "Response"} for it in self.options.assets.iterdir()
+            ]
             self.call("Fetch.enable", patterns=patterns)
 
     def receive(self):
@@ -84,6 +87,14 @@ class Tab(Browser):
 
     def text(self, selector="main"):
         return self.evaluate(f"[...document.querySelectorAll({json.dumps(selector)})].map(it => it.innerText).join()")
+
+    def rows(self, label):
+        """The text of each row of a table, with single spaces."""
+        rows = json.dumps(f'[aria-label="{label}"] tbody tr')
+        return [
+            " ".join(it.split())
+            for it in self.evaluate(f"[...document.querySelectorAll({rows})].map(it => it.innerText)")
+        ]
 
     def until(self, what, probe):
         try:

@@ -1,6 +1,6 @@
 // Everything that changes the cluster. Each action checks its scope, asks first, and shows the equivalent command.
 
-import { attempt, call, member, state, upload } from "./api.js";
+import { attempt, call, isStandalone, member, state, upload } from "./api.js";
 import { h, href, patch, queryOf } from "./dom.js";
 import { bytes, command, duration, option, owner, plural, sum } from "./format.js";
 import { facts, failure, progress, table } from "./widgets.js";
@@ -21,7 +21,7 @@ export const reportFailure = (error) => toast(error, true);
 function obstacle({ scope, roles }) {
   if (!state.caller.scopes.includes(scope)) return `This needs the ${scope} scope.`;
   const role = member(state.node.node)?.role ?? state.node.role;
-  if (roles && !roles.includes(role)) return "Open the dashboard of a master for this.";
+  if (roles && !isStandalone() && !roles.includes(role)) return "Open the dashboard of a master for this.";
   return state.overview?.quorum?.has_quorum === false ? "This needs a quorum." : null;
 }
 
@@ -155,6 +155,14 @@ export const cancelButton = ({ id }) => simple("Cancel task", { scope: "tasks" }
   send: () => call("task.cancel", { id }),
   done: `Task ${id} is cancelled.`,
   isDangerous: true,
+});
+
+export const backupButton = (name) => simple("Back up", { scope: "admin", roles: ["master"] }, {
+  title: `Back up to ${name}?`,
+  text: "The cluster state is stored there now. Only the newest backups are kept, so the oldest may be deleted.",
+  line: ["remote", "backup", name],
+  send: () => call("remote.backup", { name }),
+  done: "The backup is stored.",
 });
 
 const CORDONS = {

@@ -6,18 +6,22 @@
 import { reportFailure } from "./actions.js";
 import { attempt, call, hasSession, isStandalone, listen, login, logout, state } from "./api.js";
 import { content } from "./content.js";
+import { disks } from "./disks.js";
 import { h, href, patch } from "./dom.js";
 import { alerts, events } from "./events.js";
 import { duration, sentence } from "./format.js";
 import { member, members } from "./members.js";
+import { names } from "./names.js";
 import { overview } from "./overview.js";
 import { pin, pins } from "./pins.js";
+import { remotes } from "./remotes.js";
 import { search } from "./search.js";
 import { log, task, tasks } from "./tasks.js";
+import { users } from "./users.js";
 import { empty, failure, heading, icon, muted, toneOf } from "./widgets.js";
 
-const PAGES = new Map(Object.entries({ "": overview, members, member, pins, pin, tasks, task, log, content, index: search, alerts, events }));
-const TABS = ["", "members", "pins", "tasks", "content", "index", "alerts", "events"];
+const PAGES = new Map(Object.entries({ "": overview, members, member, disks, pins, pin, remotes, names, tasks, task, log, content, index: search, users, alerts, events }));
+const TABS = ["", "members", "disks", "pins", "remotes", "names", "tasks", "content", "index", "users", "alerts", "events"];
 const CLUSTER_TABS = ["tasks"];
 const THEMES = ["system", "light", "dark"];
 const CID = /^(\/ip[fn]s\/.|(Qm[1-9A-Za-z]{44}|b[a-z2-7]{20,})(\/|$))/;

@@ -4,7 +4,7 @@ import { cordonButton, rebalanceButton, roleButton } from "./actions.js";
 import { attempt, call, isStandalone, member as find, state } from "./api.js";
 import { h } from "./dom.js";
 import { UNKNOWN, bytes, count, duration, plural, rate } from "./format.js";
-import { disk, empty, facts, failure, heading, link, memberLink, muted, outcome, panel, progress, status, table, when } from "./widgets.js";
+import { disk, empty, facts, failure, heading, link, memberLink, muted, notYet, outcome, panel, progress, status, table, when } from "./widgets.js";
 
 const leaderTag = (it) => it.node != null && it.node === state.overview.quorum?.leader && h("span.tag", "leader");
 const replicas = (it) => [it.pending > 0 && muted(`${count(it.pending)} pending · `), count(it.replicas)];
@@ -70,7 +70,6 @@ function tree(result) {
   return panel("Supervision tree", outcome(result, view));
 }
 
-const notYet = () => (state.outage ? failure(state.outage) : empty("Loading…"));
 const isRebalancing = () => Boolean(state.overview?.transfers?.rebalance);
 
 export const members = {

@@ -4,18 +4,27 @@ import { pinButton, retryButton, unpinButton, uploadButton } from "./actions.js"
 import { attempt, call, isStandalone, state } from "./api.js";
 import { h, href } from "./dom.js";
 import { UNKNOWN, bytes, count, owner, pinName, sentence, sum } from "./format.js";
-import { chips, facts, failure, filters, heading, input, link, memberLink, muted, outcome, pager, panel, progress, shortCid, status, table, when } from "./widgets.js";
+import { PAGE_ROWS, chips, facts, failure, filters, heading, input, link, memberLink, muted, outcome, pager, panel, progress, prose, shortCid, status, table, when } from "./widgets.js";
 
-const PAGE_ROWS = 50;
 // Progress costs a request to each holder, so a list asks for that of only so many pins.
 const PROGRESS_ROWS = 8;
+const ARCHIVE_KEY = "ipfs-kit.archived";
+// Metadata that a pin's page shows as its state and its remote copies.
+const MARKS = [ARCHIVE_KEY, "ipfs-kit.remote"];
 const STATES = ["pinned", "partial", "pinning", "surplus", "failed"];
 
 const isDown = (replica) => replica.away || replica.liveness === "lost";
 const isComing = (replica) => replica.state === "assigned" && !isDown(replica);
 const isFetching = (pin) => !pin.unavailable && pin.replicas.some(isComing);
-const pinStatus = (pin) => status(pin.unavailable ? "unavailable" : pin.status);
+const isArchived = (pin) => pin.replicas_max === 0;
 const wanted = ({ replicas_min: min, replicas_max: max }) => (min === max ? `${min}` : `${min}–${max}`);
+const replicaCount = (it, live) => (isArchived(it) && !live ? muted("none") : [live, muted(` of ${wanted(it)}`)]);
+
+function pinStatus(pin) {
+  if (pin.unavailable) return status("unavailable");
+  if (pin.status === "failed" || !(ARCHIVE_KEY in pin.metadata)) return status(pin.status);
+  return status(isArchived(pin) ? "archived" : "archiving");
+}
 
 // Without a leader, a master still has its last known state.
 const isStale = () => !isStandalone() && state.overview?.stale;
@@ -34,10 +43,11 @@ function pinProgress(pin, done) {
   return progress(sum(coming.map((it) => Math.min(done.get(it.node) ?? 0, pin.size_bytes))), coming.length * pin.size_bytes);
 }
 
-function holders({ replicas }) {
+function holders({ replicas, remotes = [] }) {
   const name = (it) => (isDown(it) || it.state.failed ? h("s", it.name) : isComing(it) ? h("em", it.name) : it.name);
   const names = replicas.slice(0, 3).map((it, at) => [at > 0 && ", ", name(it)]);
-  return muted(names, replicas.length > 3 && ` +${replicas.length - 3}`);
+  const copies = remotes.map((it) => h("span.tag", it.remote, it.state !== "stored" && ` (${it.state})`));
+  return muted(names, replicas.length > 3 && ` +${replicas.length - 3}`, copies);
 }
 
 export const pins = {
@@ -58,7 +68,7 @@ export const pins = {
       ["CID", (it) => shortCid(it.cid), "wide"],
       ["State", pinStatus],
       done.size > 0 && ["Progress", (it) => pinProgress(it, done.get(it.cid)), "wide"],
-      ["Replicas", (it) => [it.replicas_live, muted(` of ${wanted(it)}`)], "num"],
+      ["Replicas", (it) => replicaCount(it, it.replicas_live), "num"],
       ["Holders", holders, "wide"],
       ["Size", (it) => bytes(it.size_bytes), "num.wide"],
       ["Created", (it) => when(it.created_ms), "num.wide"],
@@ -89,7 +99,13 @@ function replicaTable(pin, done) {
     return pin.size_bytes ? progress(done.get(it.node), pin.size_bytes) : `${bytes(done.get(it.node))} fetched`;
   };
   const columns = [["Member", (it) => memberLink(it.node, it.name), "name"], ["State", (it) => status(stateOf(it))], ["Progress", detail, "text"]];
-  return table("Holders", columns, pin.replicas, { key: (it) => it.node, none: isStandalone() ? "It is kept on this node" : "No member is assigned" });
+  const none = isArchived(pin) ? prose(`it is archived; \`pin.restore ${pin.cid}\` gives it replicas again`) : isStandalone() ? "It is kept on this node" : "No member is assigned";
+  return table("Holders", columns, pin.replicas, { key: (it) => it.node, none });
+}
+
+function copyTable({ remotes }) {
+  const columns = [["Remote", (it) => link("remotes", {}, it.remote), "name"], ["State", (it) => status(it.state)], ["Stored", (it) => when(it.stored_ms)]];
+  return table("Remote copies", columns, remotes, { key: (it) => it.remote });
 }
 
 function claimTable({ claims = [] }) {
@@ -97,7 +113,7 @@ function claimTable({ claims = [] }) {
   const columns = [
     ["Name", (it) => it.name || muted("unnamed"), "name"],
     ["Owner", (it) => owner(it.owner)],
-    ["Replicas", (it) => [it.copies, muted(` of ${wanted(it)}`)], "num"],
+    ["Replicas", (it) => replicaCount(it, it.copies), "num"],
     ["Placement", (it) => place(it.constraint), "wide"],
     ["Expires", (it) => (it.expires_ms == null ? "never" : when(it.expires_ms)), "wide"],
   ];
@@ -132,16 +148,17 @@ export const pin = {
     const details = facts([
       ["CID", h("code", it.cid)],
       ["Content", `${it.kind}, ${bytes(it.size_bytes)}${it.direct ? ", root block only" : ""}`],
-      ["Replicas", `${it.replicas_live} of ${wanted(it)}`],
+      ["Replicas", replicaCount(it, it.replicas_live)],
       ["Created", when(it.created_ms)],
       ["Expires", it.expires_ms == null ? "never" : when(it.expires_ms)],
-      ...Object.entries(it.metadata).map(([name, value]) => [h("code", name), value]),
+      ...Object.entries(it.metadata).filter(([name]) => !MARKS.includes(name)).map(([name, value]) => [h("code", name), value]),
     ]);
     const hidden = (it.claim_count ?? 0) - (it.claims?.length ?? 0);
     return [
       heading(pinName(it.name) || "Unnamed pin", { parent: "pins", detail: pinStatus(it), actions }),
       h("div.halves", panel("Details", details), panel("Holders", replicaTable(it, done))),
-      explanation && panel("Placement", outcome(explanation, placement)),
+      it.remotes?.length > 0 && panel("Remote copies", copyTable(it)),
+      explanation && !isArchived(it) && panel("Placement", outcome(explanation, placement)),
       it.claims?.length > 0 && panel("Claims", claimTable(it), hidden > 0 && muted(`${count(hidden)} more not shown`)),
     ];
   },

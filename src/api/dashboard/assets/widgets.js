@@ -1,14 +1,17 @@
 // The parts that pages are made of.
 
-import { member, now } from "./api.js";
+import { member, now, state } from "./api.js";
+import { ARGUMENTS, WORDS } from "./commands.js";
 import { h, href } from "./dom.js";
 import { UNKNOWN, bytes, dateTime, duration, pinName, sentence, words } from "./format.js";
 
+export const PAGE_ROWS = 50;
+
 const TONES = {
-  good: ["healthy", "up", "pinned", "succeeded", "holds", "finished"],
-  busy: ["pinning", "fetching", "running", "leased", "publishing", "draining", "moving_in", "moving_out", "starting"],
+  good: ["healthy", "up", "pinned", "succeeded", "holds", "finished", "archived", "stored", "active"],
+  busy: ["pinning", "fetching", "running", "leased", "publishing", "draining", "moving_in", "moving_out", "starting", "archiving"],
   warn: ["degraded", "warning", "partial", "away", "cordoned", "expired", "incomplete", "restarting"],
-  bad: ["critical", "lost", "failed", "unavailable"],
+  bad: ["critical", "lost", "failed", "unavailable", "damaged"],
 };
 
 export const toneOf = (name) => Object.keys(TONES).find((tone) => TONES[tone].includes(name)) ?? "idle";
@@ -30,11 +33,12 @@ export const ICONS = {
 
 export const icon = (name) => h("svg.icon", { viewBox: "0 0 24 24", "aria-hidden": "true" }, h("path", { d: ICONS[name] }));
 
-// The node's hints name operations, as in "pin.ls status=failed". No setting has one of these prefixes.
+// The node's hints name operations, as in "pin.ls status=failed". The node generates commands.js from the CLI's rules.
 function asCommand(text) {
   const [name, ...given] = text.split(" ");
-  if (!/^(node|pin|role|store|task|cluster\.time)\.[a-z.]+$/.test(name)) return text;
-  return ["ipfs-kit", ...name.split("."), ...given.map((word) => word.replace(/^(\w+)=/, "--$1 "))].join(" ");
+  if (!Object.hasOwn(WORDS, name)) return text;
+  const flag = (_, field) => ARGUMENTS.find((it) => name.startsWith(it[0]) && field === it[1])?.[2] ?? `--${field} `;
+  return ["ipfs-kit", WORDS[name], ...given.map((word) => word.replace(/^([^=]*)=/, flag))].join(" ");
 }
 
 // Text of the node, in which `this` is an operation, a command or a setting.
@@ -52,12 +56,18 @@ export function when(ms) {
   return h("time", { title: dateTime(ms) }, age < -5000 ? `in ${duration(-age)}` : `${duration(age)} ago`);
 }
 
-export function failure({ message, hint, code }) {
-  return h("div.failure", { role: "alert" }, h("strong", prose(message)), hint && h("p", prose(hint)), code && h("code", code));
+// `quote` is another server's text, which must not become a command.
+export function failure({ message, quote, hint, code }) {
+  // This error names its operation without backquotes.
+  if (code === "E_NOT_PERMITTED") message = message.replace(/(?<=to run )[a-z.]+$/, "`$&`");
+  return h("div.failure", { role: "alert" }, h("strong", prose(message)), quote && h("p", quote), hint && h("p", prose(hint)), code && h("code", code));
 }
 
 // The view of a result of `attempt`, or its failure.
 export const outcome = (result, view) => (result.error ? failure(result.error) : view(result.value));
+
+// In place of what needs the first overview.
+export const notYet = () => (state.outage ? failure(state.outage) : empty("Loading…"));
 
 export function heading(title, { parent, detail, actions } = {}) {
   const trail = parent && [link(parent, {}, sentence(parent)), h("span.slash", { "aria-hidden": "true" }, "/")];
@@ -126,10 +136,17 @@ export function input(name, label, query, placeholder = label) {
   return h("input", { name, "aria-label": label, placeholder, value: query[name] ?? "", spellcheck: "false", autocomplete: "off" });
 }
 
-export function pager(page, query, next) {
-  if (next == null && !query.after) return null;
-  const step = (after, text) => h("a.button", { href: href(page, { ...query, after }) }, text);
-  return h("div.pager", query.after && step(null, "First page"), next != null && step(next, "Next page"));
+// `name` is the parameter that holds the position.
+export function pager(page, query, next, name = "after") {
+  if (next == null && !query[name]) return null;
+  const step = (position, text) => h("a.button", { href: href(page, { ...query, [name]: position }) }, text);
+  return h("div.pager", query[name] && step(null, "First page"), next != null && step(next, "Next page"));
+}
+
+// One page of a list that the node returns whole. A position that is not in the list shows the first page.
+export function paged(page, query, name, items, view, size = PAGE_ROWS) {
+  const from = Number(query[name]) in items ? Number(query[name]) : 0;
+  return [view(items.slice(from, from + size)), pager(page, query, from + size < items.length ? from + size : null, name)];
 }
 
 export function alertList(alerts) {
