@@ -55,3 +55,29 @@ tests:
           - { labels: '{alertname="IpfsKitStoreAlmostFull"}', value: 1 }
           - { labels: '{alertname="IpfsKitCorruptBlocks"}', value: 1 }
           - { labels: '{alertname="IpfsKitFileDescriptorsLow"}', value: 1 }
+
+  - name: an overdue backup fires across a change of the leader; an old backup of an unchanged state does not
+    interval: 1m
+    input_series:
+      - { series: 'ipfs_kit_remote_backup_due{job="ipfs-kit", instance="m1", remote="failing"}', values: 1+0x20 stale }
+      - { series: 'ipfs_kit_remote_backup_due{job="ipfs-kit", instance="m2", remote="failing"}', values: _x23 1+0x20 }
+      - { series: 'ipfs_kit_remote_backup_due{job="ipfs-kit", instance="m2", remote="idle"}', values: 1 0+0x40 }
+      - { series: 'ipfs_kit_remote_backup_age_seconds{job="ipfs-kit", instance="m2", remote="idle"}', values: 900000+60x40 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 25m, exp_samples: [] }
+      - expr: count by (alertname, remote) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="IpfsKitBackupOverdue", remote="failing"}', value: 1 }]
+
+  - name: only an upload backlog that does not shrink fires
+    interval: 1m
+    input_series:
+      - { series: 'ipfs_kit_remote_pending_pins{job="ipfs-kit", instance="m1", remote="stuck"}', values: 3+0x130 }
+      - { series: 'ipfs_kit_remote_pending_pins{job="ipfs-kit", instance="m1", remote="growing"}', values: 3+1x130 }
+      - { series: 'ipfs_kit_remote_pending_pins{job="ipfs-kit", instance="m1", remote="shrinking"}', values: 500-1x130 }
+      - { series: 'ipfs_kit_remote_pending_pins{job="ipfs-kit", instance="m1", remote="empty"}', values: 0+0x130 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 110m, exp_samples: [] }
+      - expr: count by (remote) (ALERTS{alertname="IpfsKitUploadBacklog", alertstate="firing"})
+        eval_time: 125m
+        exp_samples: [{ labels: '{remote="stuck"}', value: 1 }, { labels: '{remote="growing"}', value: 1 }]

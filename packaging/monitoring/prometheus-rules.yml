@@ -33,6 +33,27 @@ groups:
           summary: "{{ $labels.job }} has active alerts of the kind {{ $labels.kind }}"
           description: Run `ipfs-kit alerts ls` for the cause and the next step.
 
+  # Only the leader or a standalone node exports these metrics; last_over_time bridges an election.
+  - name: ipfs-kit-remotes
+    rules:
+      # Not by age, because an unchanged state is not backed up again.
+      - alert: IpfsKitBackupOverdue
+        expr: max by (job, remote) (last_over_time(ipfs_kit_remote_backup_due[5m])) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup of {{ $labels.job }} to {{ $labels.remote }} is more than 30 minutes overdue"
+          description: Run `ipfs-kit remote status` for the cause.
+      - alert: IpfsKitUploadBacklog
+        expr: >-
+          max by (job, remote) (last_over_time(ipfs_kit_remote_pending_pins[5m]))
+          >= max by (job, remote) (last_over_time(ipfs_kit_remote_pending_pins[5m] offset 1h)) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The upload backlog of {{ $labels.job }} to {{ $labels.remote }} does not shrink"
+          description: Run `ipfs-kit remote status` for errors and failing pins, and check the bandwidth to the remote.
+
   # What a cluster cannot report about itself, and what a standalone node needs.
   - name: ipfs-kit-node
     rules:
