@@ -9,7 +9,7 @@ from dags import Dag
 from history import Call, action
 
 from client import Client, Refused, require
-from model import ANY, Claim, Grant, Request, Withdrawal
+from model import ANY, SITE, Claim, Grant, Request, Withdrawal
 
 
 def targets(call: Call) -> list[Dag]:
@@ -63,7 +63,7 @@ def native_unpin(call: Call) -> None:
     cid, user = call.dag.cid, call.step.user
     with call.request() as request:
         if call.shape == "all":
-            call.model.withdraw_where(request, lambda it: it.cid == cid)
+            call.model.withdraw_where(request, lambda it: it.cid == cid and it.source != SITE)
             call.master.client(user).call("pin.rm", cid=cid, all=True)
         elif call.shape == "id":
             for claim in call.client.claims(cid)[-1:]:

@@ -13,7 +13,7 @@ from dags import binary, digest
 from history import EXPIRY_MS, Call, History, Scope, Step
 
 from client import APIS, Client, Failed, NotFound, require
-from model import Grant, Request, now
+from model import SITE, Grant, Request, now
 
 
 class WrongHealth(Failed):
@@ -46,9 +46,13 @@ def scopes(history: History) -> list[tuple[Node, Scope]]:
 def check_claims(history: History) -> None:
     """Finds a lost claim even while other claims keep its blocks."""
     for node, scope in scopes(history):
-        standing = {(it.claim, it.is_direct) for it in scope.model.standing() if it.claim.source in APIS}
+        standing = {(it.claim, it.is_direct) for it in scope.model.standing() if it.claim.source in (*APIS, SITE)}
         for claim, is_direct in standing:
             listed = node.client(claim.owner).claims(claim.cid)
+            if claim.source == SITE:
+                # A standalone node shows no sources.
+                expected = (f"site {history.site}", SITE, None)
+                listed = [it for it in listed if (it["name"], it.get("source", SITE), it["expires_ms"]) == expected]
             names = [it["name"] for it in listed if is_direct or not it.get("direct")]
             if not any(scope.model.may_be_named(claim, name) for name in names):
                 history.violation = f"{history.describe(claim)} is gone; {node.name} lists {names}"

@@ -67,15 +67,18 @@ class Node(nodes.Node):
     def client(self, user: str) -> Client:
         return self.api if user == OPERATOR else Client(self.port, self.user_tokens[user])
 
+    def launch(self) -> None:
+        # Each start drains another one.
+        self.dirs = self.dirs[1:] + self.dirs[:1]
+        dirs = ",".join(map(str, self.dirs)) + "=drain" if self.dirs else "blocks"
+        self.spawn(["up"], {"IPFS_KIT_STORAGE_DIRS": dirs})
+
     def up(self) -> None:
         """Starts the node unless it runs, and waits until it is ready. A full disk may have stopped it."""
 
         def attempt() -> None:
             if not self.is_running():
-                # Each start drains another one.
-                self.dirs = self.dirs[1:] + self.dirs[:1]
-                dirs = ",".join(map(str, self.dirs)) + "=drain" if self.dirs else "blocks"
-                self.spawn(["up"], {"IPFS_KIT_STORAGE_DIRS": dirs})
+                self.launch()
             require((health := self.api.call("health"))["ready"], f"{self.name} is not ready: {health}")
 
         self.cluster.retry(attempt)

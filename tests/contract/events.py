@@ -1,6 +1,7 @@
 """What happens between rounds, because it changes what is promised."""
 
 import random
+import time
 from contextlib import suppress
 from dataclasses import replace
 
@@ -9,7 +10,7 @@ from cluster import USERS, Cluster, Node
 from history import History, Scope, Step, Table, has_replica
 
 from client import NotFound, Refused, require
-from model import ANY, OPERATOR, UPLOAD, Model, Request, now
+from model import ANY, OPERATOR, SITE, UPLOAD, Model, Request, now
 
 event = Table()
 
@@ -48,8 +49,8 @@ def purge_user(cluster: Cluster, histories: list[History], _: Step) -> None:
 
 @event(
     0,
-    "calm killed leaving denied",
-    "node.join node.leave api.token.revoke cluster.token.create deny.add deny.rm pin.local.ls pin.local.rm",
+    "calm killed leaving retired denied",
+    "node.join node.leave node.retire api.token.revoke cluster.token.create deny.add deny.rm pin.local.ls pin.local.rm",
 )
 def join(cluster: Cluster, histories: list[History], step: Step) -> None:
     if not (node := cluster.standalone):
@@ -66,7 +67,9 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
             try:
                 node.api.call("node.join", token=token, role="worker")
             except Refused:
-                # Only now, so that a join that leaves content on a remote shows as a loss.
+                # Only now, so that a join that leaves content on a remote, or drops a site, shows as a loss.
+                for history in histories:
+                    remove_site(node, history, history.on_standalone.model)
                 for pin in node.api.items("pin.ls"):
                     if pin["replicas_max"] == 0:
                         node.api.call("pin.restore", cid=pin["cid"])
@@ -92,7 +95,7 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         # The expiring ones are gone, and must not excuse the loss of a claim that the cluster has.
         for grant in (it for it in old.model.grants if not it.is_expiring):
             # Unpinned blocks are only on the node that received them.
-            grant.is_excused |= grant.claim.source == UPLOAD and step.shape == "leaving"
+            grant.is_excused |= grant.claim.source == UPLOAD and step.shape in ("leaving", "retired")
             claim = grant.claim._replace(owner=OPERATOR, source=UPLOAD if grant.claim.source == UPLOAD else ANY)
             new.model.grant(replace(grant, request=request, claim=claim, is_stored=grant in promised, inherits=None))
         for (user, path), directory in old.directories.items():
@@ -100,12 +103,14 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         history.on_standalone = Scope(Model(is_standalone=True))
     for_each(histories, check_moved)
     for_each(histories, check_files)
+    if step.shape == "retired":
+        retire(cluster, node)
 
 
 def deny_roots(cluster: Cluster, histories: list[History], step: Step) -> list[str]:
     """Makes the cluster refuse some of the standalone node's pins."""
     grants = (it for history in histories for it in history.on_standalone.model.promised())
-    roots = sorted({it.claim.cid for it in grants if it.claim.source != UPLOAD})
+    roots = sorted({it.claim.cid for it in grants if it.claim.source not in (UPLOAD, SITE)})
     roots = random.Random(step.node).sample(roots, min(len(roots), 16))
     for cid in roots:
         cluster.call("deny.add", rules=[f"/ipfs/{cid}"])
@@ -135,10 +140,30 @@ def remove(node: Node, operation: str, /, **request: object) -> None:
     node.cluster.retry(attempt)
 
 
+def remove_site(node: Node, history: History, model: Model) -> None:
+    request = Request(is_acknowledged=True)
+    for claim in {it.claim for it in model.grants if it.claim.source == SITE}:
+        model.withdraw(request, claim)
+    remove(node, "site.rm", name=history.site)
+    request.ended = now()
+
+
+def retire(cluster: Cluster, node: Node) -> None:
+    """The cluster may remove the node while it is down only if it has no last replica."""
+    node.kill()
+    remove(cluster.members[0], "node.retire", node=node.name)
+    time.sleep(5)
+    node.launch()
+    await_removal(cluster, node)
+
+
 def leave(cluster: Cluster, node: Node) -> None:
+    remove(cluster.members[0], "node.leave", node=node.name)
+    await_removal(cluster, node)
+
+
+def await_removal(cluster: Cluster, node: Node) -> None:
     def attempt() -> None:
-        with suppress(NotFound):
-            cluster.api.call("node.leave", node=node.name)
         require(all(it["name"] != node.name for it in cluster.api.items("node.ls")), f"{node.name} has not left")
 
     cluster.retry(attempt)

@@ -84,11 +84,13 @@ class Scope:
     follow_name: str | None = None
     is_follow_stuck: bool = False
     follow_lock: threading.Lock = field(default_factory=threading.Lock)
+    site_lock: threading.Lock = field(default_factory=threading.Lock)
 
 
 class History:
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.seed, self.dags = cluster, seed, pool(seed)
+        self.site = f"h{seed}"
         # Until a task has succeeded.
         self.dags["result"] = self.dags["file"]
         self.on_cluster, self.on_standalone = Scope(Model()), Scope(Model(is_standalone=True))

@@ -19,6 +19,8 @@ OPERATOR = "operator"
 ANY = "any"
 # The source that stands for whichever claim keeps a file of an upload.
 UPLOAD = "upload"
+# The sources of a site's version, and of the claim that publishing replaces. No other interface shares them.
+SITE, PENDING = "site", "pending"
 now = itertools.count().__next__
 
 
@@ -110,7 +112,7 @@ class Model:
         return claim.source == ANY or (self.is_standalone and claim.owner == OPERATOR)
 
     def may_be(self, one: Claim, other: Claim) -> bool:
-        is_near = (one.owner, one.cid) == (other.owner, other.cid)
+        is_near = (one.owner, one.cid) == (other.owner, other.cid) and not {one.source, other.source} & {SITE, PENDING}
         return one == other or (is_near and (self.is_shared(one) or self.is_shared(other)))
 
     def may_be_named(self, claim: Claim, name: str) -> bool:
@@ -119,7 +121,9 @@ class Model:
 
     def named(self, owner: str, cid: str, name: str | None) -> Callable[[Claim], bool]:
         """The claims that the native API selects with a name, or without one."""
-        return lambda it: (it.owner, it.cid) == (owner, cid) and (name is None or self.may_be_named(it, name))
+        return lambda it: (
+            (it.owner, it.cid) == (owner, cid) and it.source != SITE and (name is None or self.may_be_named(it, name))
+        )
 
     def standing(self) -> list[Grant]:
         """The grants that hold in every order of the requests."""

@@ -24,6 +24,7 @@ for module in [
     "actions_forms",
     "actions_files",
     "actions_follows",
+    "actions_sites",
     "actions_tasks",
     "restores",
     "teardown",
@@ -57,7 +58,7 @@ def draw_history(seed: int) -> Iterator[Step]:
     """A history uses only a few of the features, users, DAGs and names, so that its requests collide."""
     rng = random.Random(f"history {seed}")
     features = ("native", "store", *rng.sample(["kubo", "cluster", "pinning"], rng.choice([1, 1, 2])))
-    features += tuple(rng.sample(["files", "follow", "task", "remote", "remote"], rng.choice([1, 2])))
+    features += tuple(rng.sample(["files", "follow", "site", "task", "remote", "remote"], rng.choice([1, 2])))
     users = rng.choice(
         [[OPERATOR], [OPERATOR], [OPERATOR, OPERATOR, *USERS]] + [[USERS[0]]] * ("remote" not in features)
     )
@@ -93,6 +94,8 @@ def draw_history(seed: int) -> Iterator[Step]:
         api, _, verb = step.do.partition("_")
         if verb in ("pin", "add", "import"):
             pins.append(step)
+        elif verb == "publish":
+            pins.append(replace(step, user=OPERATOR, name=f"site h{seed}"))
         elif verb in ("unpin", "update", "set", "move") and pins and rng.random() < 0.8:
             pin = rng.choice(([it for it in pins if it.do.startswith(api)] or pins)[-2:])
             return replace(step, user=pin.user, dag=pin.dag, name=pin.name, standalone=pin.standalone)

@@ -34,6 +34,9 @@ def backup(cluster: Cluster, _: list[History], step: Step) -> None:
 
 
 def restore(cluster: Cluster, survivors: list[Node], *source: str) -> None:
+    keys = {
+        it["id"]: cluster.call("site.key.export", name=it["name"])["key"] for it in cluster.call("site.ls")["items"]
+    }
     for node in cluster.members:
         node.kill()
     master = Node(cluster, "restored", "--role", "master")
@@ -44,6 +47,11 @@ def restore(cluster: Cluster, survivors: list[Node], *source: str) -> None:
         node.run("cluster", "rejoin", "--join", cluster.join_token("worker"))
     cluster.members += survivors
     cluster.up()
+    for site in cluster.call("site.ls")["items"]:
+        require(not site["has_key"], f"the backup has the key of the site {site['name']}")
+        if key := keys.get(site["id"]):
+            imported = cluster.call("site.key.import", name=site["name"], key=key)
+            require(imported["has_key"] and imported["versions"] == site["versions"], f"{site} became {imported}")
     cluster.retry(lambda: [cluster.api.pages("remote.reconcile", name=name, action="adopt") for name in REMOTES])
     # Replicas are moved and released in the meantime. Pins without content never get there.
     with suppress(Failed):
@@ -61,7 +69,7 @@ def files_as_grants(history: History) -> list[Grant]:
     return grants
 
 
-@event(0, operations="remote.reconcile")
+@event(0, operations="remote.reconcile site.key.export site.key.import")
 def restore_file(cluster: Cluster, histories: list[History], step: Step) -> None:
     contents, pins = json.loads((cluster.directory / "backup.json").read_text()), cluster.pins()
     is_current = contents["round"] == step.round

@@ -7,7 +7,7 @@ from functools import partial
 from checks import check_all, check_claims, check_health, for_each, intact, needed_blocks, stored_digests
 from cluster import USERS, Cluster
 from dags import CHUNK_BYTES, digest
-from events import event
+from events import event, remove_site
 from history import History, Step
 from restores import files_as_grants
 
@@ -54,6 +54,7 @@ def unpin(cluster: Cluster, histories: list[History], step: Step) -> None:
     for api in random.Random(step.node).sample(APIS, len(APIS)):
         for_each(histories, partial(unpin_through, api))
         for_each(histories, check_claims)
+    for_each(histories, lambda it: remove_site(cluster.members[0], it, it.on_cluster.model))
     for_each(histories, check_unpinned)
     check_all(cluster, histories)
 
