@@ -152,7 +152,7 @@ def test_a_kit_attaches_by_address_and_token(master: ipfs_kit, address: str, hom
         assert kit.health()["ready"]
     assert kit not in _running.kits()
     token_file = master.settings.folder / "api.token"
-    with IPFSSimpleAPI(api=address, api_token_file=token_file) as api, api.open(cid) as file:
+    with IPFSSimpleAPI(api=f"http://{address}", api_token_file=token_file) as api, api.open(cid) as file:
         assert api.cat(cid) == file.read() == b"over TCP"
     assert [path.name for path in home.iterdir()] == ["file"], "a local node was created"
 
@@ -179,7 +179,7 @@ def test_a_failure_to_attach_starts_no_node(address: str, home: Path) -> None:
         ({"api": address}, "requires a token"),
         ({"api_token": token}, "without an address"),
         ({"api": address, "token": token}, "as api_token"),
-        ({"api": f"http://{address}", "api_token": token}, "is a URL"),
+        ({"api": f"ftp://{address}", "api_token": token}, "https://"),
         ({"api": "localhost", "api_token": token}, "port is missing"),
     ]:
         with pytest.raises(IPFSConfigurationError, match=message):

@@ -88,12 +88,11 @@ class KitClient:
         self.kit.ask("status")
         folder, endpoint = self.kit.settings.folder, self._endpoint()
         # Always explicit, because the binary would otherwise follow IPFS_KIT_API, which a kit ignores.
-        flags = [f"--api={endpoint.api}" if endpoint else f"--api=unix:{folder / 'api.sock'}"]
-        if endpoint and endpoint.api_token is not None:
+        given = endpoint.arguments() if endpoint else {"api": f"unix:{folder / 'api.sock'}"}
+        if "api_token" in given:
             message = "this method runs the binary, which reads an API token only from a file"
             raise IPFSConfigurationError(message, "E_CONFIG", "use api_token_file instead of api_token")
-        if endpoint and endpoint.api_token_file is not None:
-            flags.append(f"--token-file={endpoint.api_token_file}")
+        flags = [f"--{name.removeprefix('api_').replace('_', '-')}={value}" for name, value in given.items()]
         return ["--folder", str(folder), *arguments[:1], *flags, *arguments[1:]]
 
 
