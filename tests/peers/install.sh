@@ -20,6 +20,10 @@ garage 2.2.0 garage
 seaweedfs 4.18 weed
 rclone 1.73.3 rclone
 nodejs 22.22.3 node
+kubernetes-helm 4.2.0 helm
+kubernetes-server 1.34.3 kube-apiserver
+etcd 3.4.16 etcd
+docker-compose 5.5.1 docker-compose
 ipfshttpclient 0.8.0a2 __init__.py
 aioipfs 0.7.1 __init__.py
 '
