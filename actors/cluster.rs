@@ -16,4 +16,5 @@ pub(crate) mod places;
 pub mod probing;
 pub mod request_ids;
 pub mod rpc;
+pub mod seeds;
 pub mod state_sync;

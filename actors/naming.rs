@@ -20,4 +20,6 @@ pub struct Naming {
     pub dnslinks: BTreeMap<String, ContentPath>,
     /// Looks up the other DNSLink names.
     pub dns: Option<Arc<dyn Dns>>,
+    /// For the URLs of sites.
+    pub gateway: ipfs_kit_core::ops::GatewayLocation,
 }

@@ -16,6 +16,8 @@ use crate::node::stores::open_stores;
 use crate::supervision::{Exit, Root, Tree, launch};
 
 mod blocks;
+pub mod bootstrap;
+mod discovery;
 mod ended;
 mod farewell;
 pub mod history;

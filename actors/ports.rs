@@ -12,6 +12,7 @@ use futures_util::future::{BoxFuture, LocalBoxFuture};
 use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::alert::webhook::Notification;
+use ipfs_kit_core::cluster::secret::Secrets;
 use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::Role;
@@ -198,4 +199,16 @@ pub async fn apart<T: Send + 'static, F: Future<Output = T> + 'static>(
     };
     executor.apart(Box::new(as_caller(run))).await;
     result.await.map_err(|_| WorkDropped)
+}
+
+/// The secrets that admit members.
+pub trait ClusterSecrets: Send + Sync {
+    /// As they are now, so that a rotation needs no restart. The error names the file and its fault.
+    fn read(&self) -> Result<Secrets, String>;
+}
+
+impl ClusterSecrets for Secrets {
+    fn read(&self) -> Result<Secrets, String> {
+        Ok(self.clone())
+    }
 }

@@ -343,6 +343,11 @@ impl Checkers {
         }
     }
 
+    /// A wiped machine is a new member, with a log of its own.
+    pub(crate) fn forget(&mut self, host: HostId) {
+        self.rafts.remove(&host);
+    }
+
     /// Leaders that were seen.
     #[must_use]
     pub fn terms(&self) -> usize {

@@ -20,6 +20,8 @@ use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership;
 use ipfs_kit_actors::node::settings::{Membership, NodeSettings};
 use ipfs_kit_actors::ports::{Clock, Webhook};
+use ipfs_kit_core::cluster::bootstrap::Genesis;
+use ipfs_kit_core::cluster::secret::{SecretSet, Secrets};
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
@@ -53,6 +55,8 @@ pub struct Cluster {
     pub profile: Profile,
     /// Among so many zones the machines take turns.
     pub zones: usize,
+    /// `cluster.seeds` of nodes that start from now on.
+    pub seeds: Vec<String>,
     /// Where nodes send alerts, from their next start on.
     pub webhooks: Vec<SimWebhook>,
     /// With one, nodes that start from now on have IPNS keys, and announce their pins.
@@ -85,6 +89,7 @@ impl Cluster {
             world,
             profile,
             zones: ZONES,
+            seeds: Vec::new(),
             webhooks: Vec::new(),
             dht: None,
             storage_bytes_max: 1 << 30,
@@ -225,6 +230,22 @@ impl Cluster {
         }
     }
 
+    /// Those for the role that a machine has.
+    #[must_use]
+    pub fn secrets(&self, host: HostId) -> Arc<Secrets> {
+        let set = |letter: &str| SecretSet::parse(&letter.repeat(32)).unwrap_or_default();
+        let masters = if self.machine(host).role == Role::Master { "m" } else { "" };
+        Arc::new(Secrets::new(set("w"), set(masters)).unwrap_or_default())
+    }
+
+    /// Gives a machine that is down an empty volume, and so a new identity.
+    pub(crate) fn wipe(&mut self, host: HostId) {
+        self.world.wipe(host);
+        let machine = &mut self.machines[host.0];
+        self.leaving.extend(machine.membership.take().map(|it| it.node));
+        machine.part = Part::Member;
+    }
+
     /// Founds the cluster on a machine and starts its node.
     pub fn found(&mut self, host: HostId) -> Result<(), Refusal> {
         let mut id = ClusterId([0; 16]);
@@ -232,7 +253,7 @@ impl Cluster {
         let spec = self.spec(host);
         let incarnation = self.next_incarnation(host);
         let wall_ms = self.world.host(host).clock.wall_ms();
-        let (_, membership) = membership::found(id, &spec, incarnation, wall_ms)?;
+        let (_, membership) = membership::found(&Genesis::single(id, &spec, wall_ms), spec.key)?;
         self.remember(host, membership);
         self.launch(host, incarnation);
         Ok(())
@@ -252,7 +273,7 @@ impl Cluster {
         }
         let machine = &mut self.machines[host.0];
         machine.membership = Some(membership);
-        machine.part = Part::Member;
+        (machine.part, machine.is_expelled) = (Part::Member, false);
     }
 
     /// What a starting node knows: what its folder says, which the runs before kept up to date.
@@ -385,7 +406,7 @@ impl Cluster {
     }
 
     fn launch(&mut self, host: HostId, incarnation: Incarnation) {
-        let membership = self.recall(host);
+        let (membership, secrets) = (self.recall(host), self.secrets(host));
         // What was committed is not told here: a node has to know its role by itself.
         let role = membership.as_ref().and_then(Membership::role);
         let spec = self.spec(host);
@@ -396,6 +417,8 @@ impl Cluster {
         let settings = NodeSettings {
             spec,
             membership,
+            seed_addrs: self.seeds.clone(),
+            host: String::new(),
             incarnation,
             seed,
             timing: self.profile.timing,
@@ -430,6 +453,7 @@ impl Cluster {
             remote_clients: self.world.remote.clients(host),
             naming: Naming::default(),
             entrance: None,
+            secrets,
             network: settings.membership.as_ref().map(|_| (place.network(), place.peers())),
             clock: place.clock(),
             executor: place.executor(),

@@ -20,7 +20,7 @@ use crate::input::units::Text;
 use crate::outcome::{Finding, Outcome, Statistics, Verdict};
 use crate::recorder::Recorder;
 use crate::rng::Rng;
-use crate::scenarios::{convergence, crowd, disks, jumps, story};
+use crate::scenarios::{convergence, crowd, disks, jumps, story, unattended};
 use crate::spec::event::{ActionKind, FaultKind};
 use crate::spec::{Check, Scenario};
 use crate::stage::{Broken, Stage};
@@ -106,12 +106,17 @@ async fn set_up(stage: &mut Stage, scenario: &Scenario) -> Result<Vec<Cid>, Brok
             stage.cluster.borrow().world.hosts().iter().try_for_each(|host| host.disk.add_dirs());
         added.map_err(|error| Broken::new("SETUP-1", error.to_string()))?;
     }
-    story::gather(stage).await?;
+    if scenario.checks.contains(&Check::Unattended) {
+        unattended::gather(stage).await?;
+    } else {
+        story::gather(stage).await?;
+    }
     for check in &scenario.checks {
         match check {
             Check::Demo => story::run(stage, &scenario.disable).await?,
             Check::BulkPinning => crowd::play(stage, &mut Rng::new(stage.seed, "crowd")).await?,
             Check::Disks => disks::wipe(stage).await?,
+            Check::Unattended => {}
             Check::Ttl => jumps::prepare(stage).await?,
         }
     }

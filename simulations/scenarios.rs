@@ -15,6 +15,7 @@ pub mod registers;
 pub mod remotes;
 pub mod story;
 pub mod tasks;
+pub mod unattended;
 
 use std::collections::BTreeSet;
 

@@ -143,6 +143,8 @@ pub enum Check {
     BulkPinning,
     /// A pin with a TTL of 12 hours must outlast wrong clocks; compared during the final checks.
     Ttl,
+    /// Forms the cluster from seeds and secrets, under crashes, partitions and wiped volumes.
+    Unattended,
 }
 
 /// Each is measured from time 0. A wait that is under way when the duration ends is followed to its end.

@@ -14,6 +14,7 @@ use crate::layout::MACHINES_MAX;
 use crate::ledger::Ledger;
 use crate::recorder::Recorder;
 use crate::trace::Trace;
+use crate::world::HostId;
 
 /// Virtual time between two checks.
 const STEP: Duration = Duration::from_millis(20);
@@ -169,6 +170,17 @@ impl Stage {
             self.step().await?;
             self.pass(every_ms).await?;
         }
+    }
+
+    /// Gives a machine that is down an empty volume.
+    pub(crate) fn wipe(&mut self, host: HostId) {
+        self.cluster.borrow_mut().wipe(host);
+        self.checkers.forget(host);
+    }
+
+    /// For a run in which no node remembers anything.
+    pub(crate) fn reset_checkers(&mut self) {
+        self.checkers = Checkers::default();
     }
 
     /// What was checked so far.

@@ -188,6 +188,15 @@ impl World {
         host.disk.crash(outage);
     }
 
+    /// Replaces a machine's disk and key.
+    pub(crate) fn wipe(&mut self, id: HostId) {
+        self.trace.event(format_args!("fault {id} is wiped"));
+        let host = &mut self.hosts[id.0];
+        Rng::new(self.seed, &host.key.to_string()).fill(&mut host.key.0);
+        host.disk = HostDisk::new(self.seed, id, self.trace.clone());
+        self.net.set_key(id, host.key);
+    }
+
     /// Ends every disturbance: healthy conditions, no partition, quick machines, right clocks, a working remote.
     pub fn calm(&self) {
         self.net.heal();

@@ -1,11 +1,16 @@
-//! A master admits a node that shows a join token.
+//! A master admits a node that shows a join token, or proves a secret of the cluster.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_core::command::{Op, Outcome, Refusal};
+use bytes::Bytes;
+use ipfs_kit_core::cluster::bootstrap::{Genesis, KnownCluster, SeedReply, SeedRequest};
+use ipfs_kit_core::codec::{self, Kind};
+use ipfs_kit_core::command::{MemberOp, Op, Outcome, Refusal};
 use ipfs_kit_core::error_code::{AnyCode, Code};
-use ipfs_kit_core::id::PeerKey;
-use ipfs_kit_core::member::{Member, Role};
+use ipfs_kit_core::id::{ClusterId, PeerKey};
+use ipfs_kit_core::limits;
+use ipfs_kit_core::member::{Member, MemberSpec, Role};
 use ipfs_kit_core::proto::{JoinReply, JoinRequest};
 use ipfs_kit_core::state::ClusterState;
 
@@ -13,8 +18,9 @@ use crate::cluster::coordination::{
     Coordination, ReadBarrier, Submit, SubmitError, refusal_failure,
 };
 use crate::cluster::dial_back::dial_back;
+use crate::cluster::outlook::Outlook;
+use crate::cluster::seeds::Seeds;
 use crate::consensus::ConsensusHandle;
-use crate::ports::Peers;
 use crate::supervision::ActorRef;
 
 /// How long an admission may take.
@@ -29,11 +35,104 @@ pub struct Admissions {
     pub consensus: ConsensusHandle,
     /// Commands go through it.
     pub coordination: ActorRef<Coordination>,
-    /// Dials back.
-    pub peers: std::sync::Arc<dyn Peers>,
+    pub cluster: ClusterId,
+    pub outlook: Outlook,
+    pub seeds: Seeds,
+    /// If this node is one of several founders.
+    pub genesis: Option<Arc<Genesis>>,
 }
 
 impl Admissions {
+    /// Answers a peer that may not be a member.
+    pub async fn answer(&self, from: PeerKey, request: &[u8]) -> Bytes {
+        if request.first() == Some(&(Kind::Seed as u8)) {
+            return self
+                .seeds
+                .answer(from, request, async |cap, it| self.answer_seed(from, cap, it).await)
+                .await;
+        }
+        let reply = match codec::open(Kind::Join, request, limits::JOIN_BYTES_MAX) {
+            Ok(request) => self.admit(from, request).await,
+            Err(error) => refused(Code::Protocol, error.to_string()),
+        };
+        codec::seal(Kind::Join, &reply).into()
+    }
+
+    async fn answer_seed(&self, from: PeerKey, cap: Role, request: SeedRequest) -> SeedReply {
+        let reason = match request {
+            SeedRequest::Exists(_) => String::new(),
+            SeedRequest::Join { spec, .. } if spec.key != from || spec.role > cap => {
+                return SeedReply::Decided(refused(
+                    Code::NotPermitted,
+                    format!("its secret does not admit this {}", spec.role),
+                ));
+            }
+            SeedRequest::Join { spec, only } => {
+                // The cluster may have no quorum without it.
+                let is_founder =
+                    |it: &&Genesis| only.is_none() && it.masters.iter().any(|it| it.key == from);
+                if let Some(genesis) = self.genesis.as_deref().filter(is_founder) {
+                    return SeedReply::Founded(genesis.clone());
+                }
+                match self.admit_by_secret(&spec, cap, only).await {
+                    Ok(reply) => return SeedReply::Decided(reply),
+                    Err(reason) => reason,
+                }
+            }
+        };
+        let known =
+            self.outlook.view.read(|view| KnownCluster::of(self.cluster, view.members().values()));
+        SeedReply::Member { known, has_quorum: self.outlook.check_quorum().is_ok(), reason }
+    }
+
+    /// The error says why the node has to ask again.
+    async fn admit_by_secret(
+        &self,
+        spec: &MemberSpec,
+        cap: Role,
+        only: Option<(ClusterId, u64)>,
+    ) -> Result<JoinReply, String> {
+        self.outlook.check_quorum().map_err(|why| {
+            format!("{why}; if those masters have lost their data, the cluster has to be recovered")
+        })?;
+        if !self.consensus.is_moving() {
+            return Err(String::new());
+        }
+        let current =
+            self.coordination.ask_within(ReadBarrier { within: WITHIN }, WITHIN * 2).await;
+        current.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
+        if only
+            .is_some_and(|it| it != (self.cluster, self.consensus.state.read(ClusterState::epoch)))
+        {
+            return Ok(refused(
+                Code::Mismatch,
+                "it is from another cluster, or from before a recovery".into(),
+            ));
+        }
+        let away = self.outlook.away();
+        let op = self
+            .consensus
+            .state
+            .read(|state| state.plan_admission(spec, cap, |node| away.contains(&node)))?;
+        // It may have restarted just now.
+        if let MemberOp::Admit { replaces: Some(old), .. } = &op
+            && self.probe(old.spec.key, &old.spec.addrs).await.len() < old.spec.addrs.len()
+        {
+            return Err(format!("{} has this name, and is running", old.label()));
+        }
+        let explain = |refusal| match refusal {
+            Refusal::StaleDecision | Refusal::NameTaken { .. } | Refusal::UnknownNode { .. } => {
+                refused(Code::Busy, refusal.to_string())
+            }
+            Refusal::RemovedIdentity => refused(Code::Identity, refusal.to_string()),
+            _ => refused(refusal_failure(&refusal).code, refusal.to_string()),
+        };
+        match self.commit(Op::Member(op), spec, explain).await {
+            JoinReply::Refused { code, reason } if code.is_retryable() => Err(reason),
+            reply => Ok(reply),
+        }
+    }
+
     /// The state forgets tokens that expired; the token itself remembers why nobody knows it.
     fn explain(&self, refusal: Refusal, request: &JoinRequest) -> Refusal {
         let later =
@@ -46,7 +145,7 @@ impl Admissions {
     }
 
     /// Checks what can be checked before a commit, commits, and tells the node who is who.
-    pub async fn admit(&self, from: PeerKey, request: JoinRequest) -> JoinReply {
+    async fn admit(&self, from: PeerKey, request: JoinRequest) -> JoinReply {
         if request.spec.key != from {
             let reason = "the connection proves another identity than the request names";
             return refused(Code::Identity, reason.into());
@@ -65,6 +164,19 @@ impl Admissions {
             secret_hash: request.token.secret_hash(),
             spec: request.spec.clone(),
         };
+        let explain = |refusal| {
+            let failure = refusal_failure(&self.explain(refusal, &request));
+            refused(failure.code, failure.message)
+        };
+        self.commit(op, &request.spec, explain).await
+    }
+
+    async fn commit(
+        &self,
+        op: Op,
+        spec: &MemberSpec,
+        explain: impl FnOnce(Refusal) -> JoinReply,
+    ) -> JoinReply {
         let node = match self.coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await {
             Ok(Ok(Outcome::Admitted { node, .. })) => node,
             Ok(Ok(other)) => {
@@ -73,10 +185,7 @@ impl Admissions {
                     format!("unexpected outcome of joining: {other:?}"),
                 );
             }
-            Ok(Err(SubmitError::Refused(refusal))) => {
-                let failure = refusal_failure(&self.explain(refusal, &request));
-                return refused(failure.code, failure.message);
-            }
+            Ok(Err(SubmitError::Refused(refusal))) => return explain(refusal),
             Ok(Err(error)) => return refused(Code::NoQuorum, error.to_string()),
             Err(error) => return refused(Code::Busy, error.to_string()),
         };
@@ -85,19 +194,19 @@ impl Admissions {
         {
             return refused(Code::NoQuorum, error.to_string());
         }
-        let unreachable = self.probe(from, &request.spec.addrs).await;
+        let unreachable = self.probe(spec.key, &spec.addrs).await;
         let (epoch, members): (u64, Vec<Member>) = self.consensus.state.read(|state| {
             let known = |m: &&Member| m.spec.role == Role::Master || m.id == node;
             (state.epoch(), state.members().values().filter(known).cloned().collect())
         });
-        tracing::info!(%node, name = %request.spec.name, role = %request.spec.role, "admitted");
-        JoinReply::Welcome { node, cluster, epoch, members, unreachable }
+        tracing::info!(%node, name = %spec.name, role = %spec.role, "admitted");
+        JoinReply::Welcome { node, cluster: self.cluster, epoch, members, unreachable }
     }
 
     /// Tries every advertised address, so that a wrong one is known at both ends from the first minute.
     async fn probe(&self, key: PeerKey, addrs: &[String]) -> Vec<(String, String)> {
         let dials = addrs.iter().map(|addr| async {
-            let reason = dial_back(&*self.peers, key, addr, PROBE_WITHIN).await.err()?;
+            let reason = dial_back(&*self.seeds.peers, key, addr, PROBE_WITHIN).await.err()?;
             Some((addr.clone(), reason))
         });
         let dials = futures_util::future::join_all(dials).await;
@@ -105,6 +214,6 @@ impl Admissions {
     }
 }
 
-pub(crate) fn refused(code: impl Into<AnyCode>, reason: String) -> JoinReply {
+fn refused(code: impl Into<AnyCode>, reason: String) -> JoinReply {
     JoinReply::Refused { code: code.into(), reason }
 }

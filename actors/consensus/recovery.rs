@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_consensus as raft;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::member::RaftStanding;
 use ipfs_kit_core::state::{ClusterState, Loader};
 use ipfs_kit_store::checkpoint::{CheckpointMeta, Checkpoints, Manifest};
 use ipfs_kit_store::raft_log::{self, RaftLog, RaftLogError};
@@ -44,7 +45,9 @@ pub fn begin(
     position: raft_log::Position,
 ) -> Result<(), RecoveryError> {
     let raft_log::Position { index, term } = position;
-    let conf_state = raft::ConfState::single(raft_id(node)).encode();
+    let voters = state.members().values().filter(|it| it.raft == RaftStanding::Voter);
+    let voters = voters.map(|it| it.id).chain([node]).map(raft_id).collect();
+    let conf_state = raft::ConfState { voters, ..Default::default() }.encode();
     let meta = CheckpointMeta { applied_index: index, term, conf_state };
     save(checkpoints, meta, &state.snapshot())?;
     log.append(&raft_log::Batch {

@@ -239,7 +239,7 @@ fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
     label.source() == Source::Recovered
         && lasting.any(|claim| {
             claim.replicas_max > 0
-                && claim.source() != Source::Follow
+                && !matches!(claim.source(), Source::Follow | Source::Site)
                 && (is_direct || !claim.direct)
                 && claim.expires_ms.unwrap_or(NEVER) >= until_ms
         })

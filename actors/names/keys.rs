@@ -43,6 +43,29 @@ pub(crate) fn keystore(ctx: &Context) -> Result<&Keystore, Failure> {
     keystore.ok_or_else(|| failure(Code::NotRunning, "this node has no keystore".into()))
 }
 
+pub(crate) fn generate_key(ctx: &Context) -> Result<PrivateKey, Failure> {
+    let mut seed = [0; 32];
+    ctx.entropy.fill(&mut seed);
+    PrivateKey::from_seed(seed).map_err(unusable)
+}
+
+pub(crate) fn decode_key(text: &str) -> Result<PrivateKey, Failure> {
+    if text.len() > BASE64.encode_len(MAX_KEY_LEN_BYTES) {
+        return Err(unusable(KeyError::Malformed));
+    }
+    let file = BASE64.decode(text.as_bytes());
+    let file = file.map_err(|_| failure(Code::Usage, "the key is not base64".into()))?;
+    PrivateKey::decode(&file).map_err(unusable)
+}
+
+pub(crate) fn encode_key(key: &PrivateKey, format: KeyFormat) -> KeyExported {
+    let file = match format {
+        KeyFormat::Protobuf => key.to_protobuf(),
+        KeyFormat::Pem => key.to_pem().into_bytes(),
+    };
+    KeyExported { key: BASE64.encode(&file) }
+}
+
 async fn add_key(ctx: &Context, name: String, key: PrivateKey) -> Result<IpnsKey, Failure> {
     let id = key.name().to_string();
     keystore(ctx)?.add(name.clone(), key).await.map_err(keystore_failure)?;
@@ -51,31 +74,20 @@ async fn add_key(ctx: &Context, name: String, key: PrivateKey) -> Result<IpnsKey
 
 impl Handles<ops::KeyGen, Caller> for Names {
     async fn handle(&self, request: KeyRequest, _: Caller) -> Result<IpnsKey, Failure> {
-        let mut seed = [0; 32];
-        self.ctx.entropy.fill(&mut seed);
-        add_key(&self.ctx, request.name, PrivateKey::from_seed(seed).map_err(unusable)?).await
+        add_key(&self.ctx, request.name, generate_key(&self.ctx)?).await
     }
 }
 
 impl Handles<ops::KeyImport, Caller> for Names {
     async fn handle(&self, request: KeyImportRequest, _: Caller) -> Result<IpnsKey, Failure> {
-        if request.key.len() > BASE64.encode_len(MAX_KEY_LEN_BYTES) {
-            return Err(unusable(KeyError::Malformed));
-        }
-        let file = BASE64.decode(request.key.as_bytes());
-        let file = file.map_err(|_| failure(Code::Usage, "the key is not base64".into()))?;
-        add_key(&self.ctx, request.name, PrivateKey::decode(&file).map_err(unusable)?).await
+        add_key(&self.ctx, request.name, decode_key(&request.key)?).await
     }
 }
 
 impl Handles<ops::KeyExport, Caller> for Names {
     async fn handle(&self, request: KeyExportRequest, _: Caller) -> Result<KeyExported, Failure> {
         let key = keystore(&self.ctx)?.exportable(&request.name).map_err(keystore_failure)?;
-        let file = match request.format {
-            KeyFormat::Protobuf => key.to_protobuf(),
-            KeyFormat::Pem => key.to_pem().into_bytes(),
-        };
-        Ok(KeyExported { key: BASE64.encode(&file) })
+        Ok(encode_key(&key, request.format))
     }
 }
 

@@ -9,13 +9,14 @@ mod publish;
 pub mod records;
 mod resolve;
 mod schedule;
+mod sites;
 
 use std::sync::Arc;
 
 use ipfs_kit_actors::service::ServiceRef;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_handlers::Context;
-use tokio::sync::Notify;
+use tokio::sync::{Mutex, Notify};
 
 pub use crate::announcing::Announcer;
 use crate::cache::Cache;
@@ -27,6 +28,7 @@ pub struct Names {
     name_cache: Shared<Cache>,
     /// Wakes the republisher.
     name_published: Notify,
+    site_lock: Mutex<()>,
 }
 
 impl Names {
@@ -35,6 +37,7 @@ impl Names {
             ctx: Arc::clone(&ctx),
             name_cache: Shared::default(),
             name_published: Notify::new(),
+            site_lock: Mutex::default(),
         })
     }
 }

@@ -1,7 +1,6 @@
 //! Publishing IPNS records, and the task that renews and republishes them.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use data_encoding::BASE64;
@@ -24,17 +23,10 @@ use crate::keys::{keystore, keystore_failure};
 use crate::records::update_local_name;
 use crate::records::visible_name;
 use crate::resolve::{dht_record, split_name};
-use crate::schedule::Schedule;
+use crate::schedule::{LIFETIME_MS, LIFETIMES_MS, Schedule};
 
-const HOUR_MS: u64 = 3_600_000;
-
-/// The defaults are Kubo's.
-const LIFETIME_MS: u64 = 48 * HOUR_MS;
-
+/// Kubo's default.
 const TTL_MS: u64 = 300_000;
-
-/// Each renewal is a Raft entry, hence the minimum.
-const LIFETIMES_MS: RangeInclusive<u64> = 10_000..=3650 * 24 * HOUR_MS;
 
 const STORE_ATTEMPTS: u32 = 4;
 
@@ -138,9 +130,12 @@ impl Service for Names {
     const NAME: &'static str = "republisher";
 
     async fn run(&self, runner: &Runner) {
-        if let Some(keystore) = &self.ctx.naming.keystore {
-            republish_names(self, runner, keystore).await;
-        }
+        let own = async {
+            if let Some(keystore) = &self.ctx.naming.keystore {
+                republish_names(self, runner, keystore).await;
+            }
+        };
+        futures_util::future::join(own, crate::sites::upkeep::run(self, runner)).await;
     }
 }
 

@@ -3,6 +3,12 @@
 #[cfg(test)]
 mod tests;
 
+/// Kubo's default.
+pub(crate) const LIFETIME_MS: u64 = 48 * 3_600_000;
+
+/// Each renewal is a Raft entry, hence the minimum.
+pub(crate) const LIFETIMES_MS: std::ops::RangeInclusive<u64> = 10_000..=3650 * 24 * 3_600_000;
+
 use bytes::Bytes;
 use ipfs_kit_actors::naming::keystore::Published;
 

@@ -169,3 +169,18 @@ pub(super) fn clear(disk: &dyn Disk, dir: &str) -> Result<(), DiskError> {
     }
     disk.sync_dir(dir)
 }
+
+/// Completes the change of a removed member to its new number, if one was begun: deletes its view, role and Raft log. Its
+/// replicas stay until they are known to be surplus.
+pub fn finish_readmission(disk: &dyn Disk) -> Result<(), JournalError> {
+    let Some(Membership { epoch, .. }) = journal::load_next_membership(disk)? else {
+        return Ok(());
+    };
+    clear(disk, &raft_dir(epoch))?;
+    if journal::is_raft_used(disk, epoch)? {
+        disk.remove(&journal::raft_used_file(epoch))?;
+    }
+    journal::forget_history(disk, true)?;
+    disk.rename(journal::NEXT_MEMBERSHIP_FILE, journal::MEMBERSHIP_FILE)?;
+    Ok(disk.sync_dir("")?)
+}

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use ipfs_kit_core::cluster::bootstrap::{Genesis, KnownCluster};
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::records::{TableHead, TableId};
@@ -19,6 +20,7 @@ use crate::shared::Shared;
 
 /// Where the membership is kept.
 pub const MEMBERSHIP_FILE: &str = "membership";
+pub(super) const NEXT_MEMBERSHIP_FILE: &str = "membership.next";
 const MEMBERSHIP_MAGIC: [u8; 4] = *b"IKMB";
 const MEMBERSHIP_BYTES_MAX: u64 = 16 * 1024 * 1024;
 const VIEW_FILE: &str = "view";
@@ -38,6 +40,10 @@ const RUNS_BYTES_MAX: u64 = 4 * 1024;
 const NEWER_FILE: &str = "newer";
 const NEWER_MAGIC: [u8; 4] = *b"IKNH";
 const NEWER_BYTES_MAX: u64 = 64;
+const GENESIS_FILE: &str = "genesis";
+const GENESIS_MAGIC: [u8; 4] = *b"IKGE";
+const KNOWN_FILE: &str = "cluster.known";
+const KNOWN_MAGIC: [u8; 4] = *b"IKKC";
 const RECORD_VERSION: u16 = 1;
 
 /// Why something remembered can't be read. Nothing was changed.
@@ -226,7 +232,7 @@ pub(super) fn raft_dir(epoch: u64) -> String {
     if epoch <= 1 { "raft".to_owned() } else { format!("raft-{epoch}") }
 }
 
-fn raft_used_file(epoch: u64) -> String {
+pub(super) fn raft_used_file(epoch: u64) -> String {
     format!("{}.used", raft_dir(epoch))
 }
 
@@ -278,4 +284,55 @@ pub(super) fn load<T: serde::de::DeserializeOwned>(
     codec::open(Kind::Record, &record.payload, bytes_max as usize)
         .map(Some)
         .map_err(|source| JournalError::Decode { path, source })
+}
+
+pub(super) fn save_genesis(disk: &dyn Disk, genesis: &Genesis) -> Result<(), JournalError> {
+    Ok(write_record(
+        disk,
+        GENESIS_FILE,
+        GENESIS_MAGIC,
+        RECORD_VERSION,
+        &codec::seal(Kind::Record, genesis),
+    )?)
+}
+
+/// Ignores one that an interrupted start has left of another cluster.
+pub(super) fn load_genesis(
+    disk: &dyn Disk,
+    membership: Option<&Membership>,
+) -> Result<Option<Genesis>, JournalError> {
+    let Some(membership) = membership.filter(|it| it.founder) else { return Ok(None) };
+    let genesis: Option<Genesis> = load(disk, GENESIS_FILE, GENESIS_MAGIC, MEMBERSHIP_BYTES_MAX)?;
+    Ok(genesis.filter(|it| it.cluster == membership.cluster))
+}
+
+pub(super) fn save_known_cluster(
+    disk: &dyn Disk,
+    known: &KnownCluster,
+) -> Result<(), JournalError> {
+    Ok(write_record(
+        disk,
+        KNOWN_FILE,
+        KNOWN_MAGIC,
+        RECORD_VERSION,
+        &codec::seal(Kind::Record, known),
+    )?)
+}
+
+pub(super) fn load_known_cluster(disk: &dyn Disk) -> Result<Option<KnownCluster>, JournalError> {
+    load(disk, KNOWN_FILE, KNOWN_MAGIC, MEMBERSHIP_BYTES_MAX)
+}
+
+pub(super) fn save_next_membership(disk: &dyn Disk, next: &Membership) -> Result<(), JournalError> {
+    Ok(write_record(
+        disk,
+        NEXT_MEMBERSHIP_FILE,
+        MEMBERSHIP_MAGIC,
+        RECORD_VERSION,
+        &codec::seal(Kind::Record, next),
+    )?)
+}
+
+pub(super) fn load_next_membership(disk: &dyn Disk) -> Result<Option<Membership>, JournalError> {
+    load(disk, NEXT_MEMBERSHIP_FILE, MEMBERSHIP_MAGIC, MEMBERSHIP_BYTES_MAX)
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::cluster::sync::{Applied, AppliedEntry};
-use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::Gossip;
 
 use crate::cluster::rpc::OwnWord;
@@ -12,11 +11,11 @@ use crate::cluster::state_sync::{AppliedAwaited, AppliedWaiting, Inbox};
 use crate::consensus::ConsensusHandle;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::node::refs::Refs;
-use crate::node::registry::registry_of;
+use crate::node::registry::Registrar;
 use crate::pins::follow::RootsDamaged;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
-use crate::ports::{FrameSink, Peers, Registry};
+use crate::ports::FrameSink;
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
 use crate::tasks::messages::TaskGossip;
@@ -25,22 +24,16 @@ use crate::tasks::messages::TaskGossip;
 pub(super) fn listeners(
     refs: &Refs,
     view: &SharedView,
-    consensus: &ConsensusHandle,
-    peers: &Arc<dyn Peers>,
+    registrar: Registrar,
     pin_news: &PinNews,
     told: Signal,
-    node: NodeId,
 ) -> Vec<Arc<dyn Fn(ViewMoved) + Send + Sync>> {
-    let set: Shared<Option<Registry>> = Shared::new(None);
-    let (view, consensus, peers) = (view.clone(), consensus.clone(), Arc::clone(peers));
+    let view = view.clone();
     let registry = move |moved: ViewMoved| {
         if !concerns_members(&moved) {
             return;
         }
-        let registry = registry_of(&view, &consensus, node);
-        if set.write(|set| set.replace(registry.clone())) != Some(registry.clone()) {
-            peers.set_registry(registry);
-        }
+        registrar.update();
         if view.read(View::epoch) != 0 {
             told.raise();
         }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ipfs_kit_core::accounts::Accounts;
+use ipfs_kit_core::cluster::bootstrap::Genesis;
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
@@ -50,8 +51,14 @@ pub fn has_to_offer(state: &ClusterState) -> bool {
 /// Whether it has pins, files, users, names or denylist rules.
 pub fn has_user_data(state: &ClusterState) -> bool {
     let accounts = Accounts(state.records());
-    let tables =
-        [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES, TableId::FOLLOWS, TableId::FILES];
+    let tables = [
+        TableId::DENY,
+        TableId::DENY_HASHES,
+        TableId::NAMES,
+        TableId::FOLLOWS,
+        TableId::FILES,
+        TableId::SITES,
+    ];
     !(state.pins().is_empty() && accounts.users().is_empty() && accounts.tokens().is_empty())
         || has_rows(state, &tables)
 }
@@ -215,7 +222,7 @@ fn create(
     };
     let (node, incarnation) = (NodeId::FIRST, Incarnation(1));
     let (mut state, _) =
-        membership::found(ClusterId(identity_of(&key)), &spec, incarnation, now_ms)
+        membership::found(&Genesis::single(ClusterId(identity_of(&key)), &spec, now_ms), key)
             .map_err(StartError::Spec)?;
     let op = Op::Configure {
         by: node,

@@ -11,23 +11,27 @@ use ipfs_kit_core::role::Taken;
 use ipfs_kit_core::role::probe::Samples;
 use tokio::time::Instant;
 
+use crate::cluster::admission::Admissions;
 use crate::cluster::guide::Guide;
 use crate::cluster::outlook::Outlook;
 use crate::cluster::probing::Probing;
 use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
+use crate::cluster::seeds::Seeds;
 use crate::cluster::state_sync::{self, Inbox};
 use crate::cluster::{coordination, monitoring};
 use crate::content::measure::Measurer;
 use crate::content::members::Members;
 use crate::content::pace::Pace;
 use crate::content::transfer::Transfer;
+use crate::node::discovery::Discovery;
 use crate::node::ended::{End, Ended};
 use crate::node::history::identity_of;
 use crate::node::listeners::{listeners, on_applied, on_leadership, own_word};
 use crate::node::no_peers::NoPeers;
 use crate::node::parts::Cluster;
 use crate::node::refs::Refs;
+use crate::node::registry::Registrar;
 use crate::node::service::NodeService;
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::stores::Stores;
@@ -38,8 +42,9 @@ use crate::pins::pin_news::PinNews;
 use crate::pins::right_of_way::RightOfWay;
 use crate::pins::{cluster_ctl, follow};
 use crate::planted::PlantedBugs;
+use crate::service::ServiceRef;
 use crate::shared::Shared;
-use crate::supervision::Signal;
+use crate::supervision::{ChildSpec, Signal};
 use crate::tasks::full_store::FullStore;
 use crate::tasks::{runner, scheduler};
 use crate::{consensus, index};
@@ -55,6 +60,8 @@ pub(super) struct ClusterPart {
     pub cluster_ctl: cluster_ctl::Deps,
     pub follow: follow::Deps,
     pub members: Members,
+    pub registrar: Registrar,
+    pub admissions: Admissions,
     /// The role that the node took on last, if it ever changed.
     pub taken: Shared<Option<Taken>>,
 }
@@ -136,6 +143,20 @@ impl ClusterPart {
             outlook: outlook.clone(),
             requests: requests.clone(),
         };
+        let registrar = Registrar::new(node, view.clone(), handle.clone(), Arc::clone(&peers));
+        let admissions = Admissions {
+            cluster: membership.cluster,
+            consensus: handle.clone(),
+            coordination: refs.coordination.clone(),
+            outlook: outlook.clone(),
+            genesis: stores.genesis.clone().map(Arc::new),
+            seeds: Seeds {
+                addrs: settings.seed_addrs.clone(),
+                key: settings.spec.key,
+                peers: Arc::clone(&peers),
+                secrets: Arc::clone(&world.secrets),
+            },
+        };
         let inbox = Inbox::default();
         let (pin_news, right_of_way) = (PinNews::default(), RightOfWay::default());
         let told = Signal::default();
@@ -151,11 +172,9 @@ impl ClusterPart {
             listeners: Shared::new(listeners(
                 refs,
                 view,
-                &handle,
-                &peers,
+                registrar.clone(),
                 &pin_news,
                 told.clone(),
-                node,
             )),
             arrivals: arrivals.clone(),
             guide: guide.clone(),
@@ -310,8 +329,22 @@ impl ClusterPart {
             cluster_ctl,
             follow,
             members,
+            registrar,
+            admissions,
             taken: Shared::new(stores.taken),
         }
+    }
+
+    pub(super) fn discovery(&self, host: &str, service: &Arc<dyn NodeService>) -> ChildSpec {
+        let discovery = Discovery {
+            cluster: self.cluster.clone(),
+            seeds: self.admissions.seeds.clone(),
+            registrar: self.registrar.clone(),
+            host: host.to_owned(),
+            node: Arc::clone(service).handle(),
+            expelled: Arc::clone(&self.monitoring.expelled),
+        };
+        ServiceRef::new(move || discovery.clone()).spec(&self.cluster.consensus)
     }
 
     pub(super) fn scheduler(&self, world: &World) -> scheduler::Deps {

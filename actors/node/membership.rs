@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use ipfs_kit_core::cluster::bootstrap::Genesis;
 use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::codec::{self, Kind};
-use ipfs_kit_core::command::{Command, Entry, Op, Outcome, RequestId};
+use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::error_code::{AnyCode, Code};
-use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId, PeerKey};
-use ipfs_kit_core::level::Level;
+use ipfs_kit_core::id::{NodeId, PeerKey};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::MemberSpec;
 use ipfs_kit_core::proto::{JoinReply, JoinRequest};
-use ipfs_kit_core::setting::Setting;
-use ipfs_kit_core::state::{ClusterState, Standing};
+use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
 use crate::node::settings::Membership;
@@ -101,7 +100,7 @@ pub async fn join(
 }
 
 /// The address that has just worked is good whatever the registry says.
-fn remember_where(membership: &mut Membership, key: PeerKey, addr: &str) {
+pub(super) fn remember_where(membership: &mut Membership, key: PeerKey, addr: &str) {
     for member in membership.members.iter_mut().filter(|member| member.spec.key == key) {
         if !member.spec.addrs.iter().any(|known| known == addr) {
             member.spec.addrs.insert(0, addr.to_owned());
@@ -128,29 +127,12 @@ fn read_reply(answer: &[u8], token: &JoinToken) -> Result<Result<Admission, Stri
     }
 }
 
-/// A new cluster's first state, at log index 1, and its first master's membership.
-pub fn found(
-    cluster: ClusterId,
-    first: &MemberSpec,
-    incarnation: Incarnation,
-    wall_ms: u64,
-) -> Result<(ClusterState, Membership), ipfs_kit_core::command::Refusal> {
-    let mut state = ClusterState::default();
-    let request = RequestId { node: NodeId(1), incarnation, seq: 0 };
-    let op = Op::Found { cluster, first: first.clone() };
-    // Of an earlier run, which nothing else has ever asked.
-    let before = RequestId { incarnation: Incarnation(0), ..request };
-    let level = Op::Set { setting: Setting::Level(Level::KNOWN) };
-    let commands = vec![Command { request: before, op: level }, Command { request, op }];
-    let applied = state.apply(1, &Entry { stamped_ms: wall_ms, commands }, Standing::Normal);
-    match applied.outcomes.into_iter().next_back() {
-        Some((_, Outcome::Admitted { node, .. })) => {
-            let members = state.members().values().cloned().collect();
-            let epoch = state.epoch();
-            Ok((state, Membership { cluster, epoch, node, founder: true, members }))
-        }
-        Some((_, Outcome::Refused(refusal))) => Err(refusal),
-        // `Found` on an empty state admits or refuses.
-        other => unreachable!("founding led to {other:?}"),
-    }
+/// A new cluster's first state, at log index 1, and the membership of the founder with this key.
+pub fn found(genesis: &Genesis, key: PeerKey) -> Result<(ClusterState, Membership), Refusal> {
+    let state = genesis.state()?;
+    let node = state.member_by_key(&key).ok_or(Refusal::WrongIdentity { node: NodeId::FIRST })?.id;
+    let members = state.members().values().cloned().collect();
+    let membership =
+        Membership { cluster: genesis.cluster, epoch: state.epoch(), node, founder: true, members };
+    Ok((state, membership))
 }

@@ -61,6 +61,10 @@ impl Peers for NoPeers {
         ready(Err(REASON.into())).boxed()
     }
 
+    fn identify(&self, _: String) -> BoxFuture<'static, Vec<Result<(PeerKey, String), String>>> {
+        ready(vec![Err(REASON.into())]).boxed()
+    }
+
     fn join(
         &self,
         addr: String,

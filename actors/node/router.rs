@@ -6,21 +6,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use ipfs_kit_core::cluster::connections;
 use ipfs_kit_core::cluster::follow::After;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Command;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::{NodeId, PeerKey};
+use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Program;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops;
-use ipfs_kit_core::proto::{Gossip, JoinReply, JoinRequest, Request, Response, Topic};
+use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 use ipfs_kit_core::rights::{self, authorise};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use crate::cluster::admission::{self, Admissions};
+use crate::cluster::admission::Admissions;
 use crate::cluster::monitoring::{GoodbyeCame, HeartbeatCame, IdentityTaken, Monitoring, Removed};
 use crate::cluster::places::Places;
 use crate::cluster::rpc::answer;
@@ -116,9 +114,9 @@ impl Router {
                 let Ok(permit) = Arc::clone(joins).try_acquire_owned() else { return };
                 let router = self.clone();
                 ctx.task("admit", deadlines::MEMBERS, async move {
-                    let response = router.admit(from, &request).await;
+                    let response = router.admissions.answer(from, &request).await;
                     // The caller may have given up.
-                    let _ = reply.send(Bytes::from(codec::seal(Kind::Join, &response)));
+                    let _ = reply.send(response);
                     drop(permit);
                 });
             }
@@ -340,13 +338,6 @@ impl Router {
             }
             Gossip::Outcomes { node, reports, .. } => self.outcomes.heard_by_gossip(node, reports),
             Gossip::Notices(_) | Gossip::Endings(_) => self.task_gossip.hear(&gossip),
-        }
-    }
-
-    async fn admit(&self, from: PeerKey, request: &[u8]) -> JoinReply {
-        match codec::open::<JoinRequest>(Kind::Join, request, limits::JOIN_BYTES_MAX) {
-            Ok(request) => self.admissions.admit(from, request).await,
-            Err(error) => admission::refused(Code::Protocol, error.to_string()),
         }
     }
 }

@@ -16,6 +16,10 @@ pub struct NodeSettings {
     pub spec: MemberSpec,
     /// Its place in a cluster; `None`: it works alone.
     pub membership: Option<Membership>,
+    /// Where it looks for masters that it cannot reach.
+    pub seed_addrs: Vec<String>,
+    /// The machine that it runs on; empty if that is unknown.
+    pub host: String,
     /// This run.
     pub incarnation: Incarnation,
     /// Seeds jitter and election timeouts.
@@ -66,7 +70,10 @@ impl NodeSettings {
             (Key::ReplicasMax, Some(self.replicas_max.into())),
             (Key::RepairGrace, Some(self.timing.repair_grace_ms)),
         ]
-        .into()
+        .into_iter()
+        // An orchestrator brings a master back, and a worker's secret must not lead to a master's role.
+        .chain(self.seed_addrs.first().map(|_| (Key::ReplaceAfter, None)))
+        .collect()
     }
 }
 
@@ -79,7 +86,7 @@ pub struct Membership {
     pub epoch: u64,
     /// Its number.
     pub node: NodeId,
-    /// Whether it founded the cluster: then it starts Raft alone and writes the first entry.
+    /// Whether it founded the cluster: then it writes the first state itself.
     pub founder: bool,
     /// The members at admission: whom to ask first.
     pub members: Vec<Member>,

@@ -11,7 +11,6 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::Part;
 use tokio::sync::oneshot;
 
-use crate::cluster::admission::Admissions;
 use crate::cluster::coordination::Coordination;
 use crate::cluster::dynamic_role::{self, DynamicRole};
 use crate::cluster::monitoring::Monitoring;
@@ -20,7 +19,6 @@ use crate::consensus;
 use crate::node::listeners::frame_sink;
 use crate::node::member_part::ClusterPart;
 use crate::node::refs::Refs;
-use crate::node::registry::registry_of;
 use crate::node::roles::{self, RoleDeps};
 use crate::node::router::Router;
 use crate::node::service::NodeService;
@@ -43,14 +41,15 @@ impl ClusterPart {
     ) -> ChildSpec {
         let inbox: Rc<RefCell<Option<tokio::sync::mpsc::Receiver<Inbound>>>> = Rc::default();
         let (network, peers) = (Arc::clone(network), Arc::clone(self.rpc.peers()));
-        let (view, node, slot) = (self.cluster.view.clone(), self.cluster.node, Rc::clone(&inbox));
+        let (registrar, node, slot) =
+            (self.registrar.clone(), self.cluster.node, Rc::clone(&inbox));
         let (spec, consensus) = (self.monitoring.spec.clone(), self.cluster.consensus.clone());
         // Nobody said where this node is reached: where it listens, known once it does.
         let advertise_bound = spec.read(|spec| spec.addrs.is_empty());
         let swarm = ChildSpec::task("swarm", move |ctx| {
             let (network, peers, slot) =
                 (Arc::clone(&network), Arc::clone(&peers), Rc::clone(&slot));
-            let (view, spec, consensus) = (view.clone(), spec.clone(), consensus.clone());
+            let (registrar, spec, consensus) = (registrar.clone(), spec.clone(), consensus.clone());
             let frames = frame_sink(&consensus);
             async move {
                 peers.hand_frames_to(frames);
@@ -59,7 +58,7 @@ impl ClusterPart {
                     spec.write(|spec| spec.addrs = peers.listening());
                 }
                 *slot.borrow_mut() = Some(run.inbound);
-                peers.set_registry(registry_of(&view, &consensus, node));
+                registrar.reset();
                 ctx.ready();
                 tokio::select! {
                     biased;
@@ -79,11 +78,7 @@ impl ClusterPart {
             follow: refs.follow.clone(),
             state_sync: refs.state_sync.clone(),
             monitoring: refs.monitoring.clone(),
-            admissions: Admissions {
-                consensus: self.cluster.consensus.clone(),
-                coordination: refs.coordination.clone(),
-                peers: Arc::clone(self.rpc.peers()),
-            },
+            admissions: self.admissions.clone(),
             service: Arc::clone(service),
             outcomes: self.cluster.outcomes.clone(),
             scheduler: refs.scheduler.clone(),

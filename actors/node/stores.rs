@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ipfs_kit_core::cluster::bootstrap::Genesis;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::cluster::sync::scope_of;
 use ipfs_kit_core::command::Op;
@@ -24,7 +25,7 @@ use crate::node::history::{identity_of, open_raft};
 use crate::node::journal::{self, Journal};
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::world::{StartError, World};
-use crate::node::{local_state, membership, unrecorded};
+use crate::node::{local_state, unrecorded};
 use crate::shared::{Shared, SharedView};
 
 /// The stores of a node's folder.
@@ -43,6 +44,8 @@ pub(super) struct Stores {
     pub taken: Option<Taken>,
     /// Of a member of a cluster: how its runs have begun.
     pub runs: Runs,
+    /// Of a cluster that this node founded together with others.
+    pub genesis: Option<Genesis>,
 }
 
 pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stores, StartError> {
@@ -65,9 +68,10 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
             executor,
         ))
     });
+    let genesis = journal::load_genesis(&**disk, membership)?;
     let (log, consensus, view, taken, runs) = match (membership, &local) {
         (Some(membership), _) => {
-            let log = open_raft_log(membership, settings, world)?;
+            let log = open_raft_log(membership, genesis.as_ref(), settings, world)?;
             unrecorded::retain_once(&**disk, &log, &blocks, &holdings, membership.node);
             let (view, taken) = open_view(&**disk, membership, settings)?;
             (
@@ -104,11 +108,13 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
         view,
         taken,
         runs,
+        genesis,
     })
 }
 
 fn open_raft_log(
     membership: &Membership,
+    genesis: Option<&Genesis>,
     settings: &NodeSettings,
     world: &World,
 ) -> Result<(Arc<RaftLog>, Arc<Checkpoints>), StartError> {
@@ -124,13 +130,8 @@ fn open_raft_log(
         return Err(StartError::RaftLost);
     }
     if is_empty && membership.founder {
-        let founded = membership::found(
-            membership.cluster,
-            &settings.spec,
-            settings.incarnation,
-            world.clock.wall_ms(),
-        );
-        let (state, _) = founded.map_err(StartError::Spec)?;
+        let single = || Genesis::single(membership.cluster, &settings.spec, world.clock.wall_ms());
+        let state = genesis.cloned().unwrap_or_else(single).state().map_err(StartError::Spec)?;
         consensus::found(&log, &checkpoints, &state, membership.node)?;
     }
     if !was_used && (membership.founder || !is_empty) {

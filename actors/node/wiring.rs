@@ -172,7 +172,8 @@ pub(super) fn wire(
             .child(consensus_spec(role.read(|role| *role), &part.consensus));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
-    root = service.features().into_iter().fold(root, SupervisorSpec::child);
+    let discovery = part.as_ref().map(|part| part.discovery(&settings.host, &service));
+    root = discovery.into_iter().chain(service.features()).fold(root, SupervisorSpec::child);
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {
         root = root.child(interface(Arc::clone(&handle)).isolated());

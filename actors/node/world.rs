@@ -19,7 +19,9 @@ use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
 use crate::ports::jobs::Jobs;
 use crate::ports::remote::RemoteClients;
-use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Network, Peers, Webhook};
+use crate::ports::{
+    Clock, ClusterSecrets, Entrance, Entropy, Executor, Machine, Network, Peers, Webhook,
+};
 use crate::supervision::{ChildSpec, SpecError};
 
 /// The world that a node runs in.
@@ -38,6 +40,8 @@ pub struct World {
     pub disk: Arc<dyn Disk>,
     /// Secrets.
     pub entropy: Arc<dyn Entropy>,
+    /// What nodes without a join token have to prove.
+    pub secrets: Arc<dyn ClusterSecrets>,
     /// Who is asked for what no member has.
     pub outside: Outside,
     /// Which pins are announced to the IPFS network.

@@ -15,11 +15,13 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::metrics::{
     ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, NodeMetrics, PartMetrics,
-    RaftMetrics, RepairMetrics, RepairedByRepetition, RiskMetrics, StoreMetrics, count_members,
+    RaftMetrics, RemoteMetrics, RepairMetrics, RepairedByRepetition, RiskMetrics, StoreMetrics,
+    count_members,
 };
 use ipfs_kit_core::ops::{self, Handles, Nothing, PinSummary};
 use ipfs_kit_core::pin::{Pin, SharedPin};
 use ipfs_kit_core::query;
+use ipfs_kit_core::remote::upkeep;
 use ipfs_kit_handlers::health::judge_health;
 use ipfs_kit_handlers::{Caller, failure};
 use ipfs_kit_supervision::{NodeView, Snapshot, State};
@@ -96,8 +98,19 @@ impl Handles<ops::Metrics, Caller> for Monitor {
             cluster,
             parts: parts_of(&tree),
             dead_letters: tree.dead_letters,
+            remotes: remotes(&parts.cluster, parts.now_committed_ms()),
         })
     }
+}
+
+/// Only the leader reports them, because a master that is cut off has an old state.
+fn remotes(cluster: &Cluster, now_ms: u64) -> Vec<RemoteMetrics> {
+    if !cluster.consensus.status.read(|status| status.running && status.leading) {
+        return Vec::new();
+    }
+    cluster.consensus.state.read(|state| {
+        state.remotes().all().map(|it| upkeep::metrics(it, state.fingerprint(), now_ms)).collect()
+    })
 }
 
 /// Counts a set in slices: `slice` counts the next ones behind a root and names the last, or ends it.

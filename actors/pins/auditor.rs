@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ipfs_kit_content::cid::{Cid as ContentCid, verify};
 use ipfs_kit_content::links::links;
-use ipfs_kit_core::command::Op;
+use ipfs_kit_core::command::{MemberOp, Op};
 use ipfs_kit_core::content::shares::Shares;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Liveness;
@@ -136,7 +136,9 @@ impl Auditor {
             Op::Rebalance(RebalanceStep::Complete(moving)) => {
                 (&moving.cid, std::slice::from_ref(&moving.from))
             }
-            Op::Remove { node } => return self.may_remove(*node).await,
+            Op::Remove { node } | Op::Member(MemberOp::RemoveRetired(node)) => {
+                return self.may_remove(*node).await;
+            }
             _ => return true,
         };
         let staying = self.consensus.state.read(|state| {
@@ -149,6 +151,7 @@ impl Auditor {
             let is_there = |node: &&NodeId| {
                 let member = state.members().get(*node);
                 member.is_some_and(|member| member.liveness != Liveness::Lost)
+                    || state.is_retired(**node)
             };
             let lets_go = remove.iter().filter(is_there).any(is_pinned);
             let stays =

@@ -61,6 +61,9 @@ pub trait Peers: Send + Sync {
     /// Tries to reach a peer at one address; the error says what failed.
     fn probe(&self, key: PeerKey, addr: String) -> BoxFuture<'static, Result<(), String>>;
 
+    /// For each address to which a seed resolves, the node that answers there, which may be this one. Never empty.
+    fn identify(&self, seed: String) -> BoxFuture<'static, Vec<Result<(PeerKey, String), String>>>;
+
     /// Asks, as a peer that is no member yet, a master at `addr` to be admitted. The master must prove to
     /// be `expected`.
     fn join(

@@ -53,6 +53,9 @@ pub(crate) async fn join(
         )
         .hint("nothing was changed; run `pin.restore` for each archived pin first; after a restore, wait until all content is back"));
     }
+    if let Some(site) = local.handle.state.read(ClusterState::first_site) {
+        return Err(failure(Code::Conflict, format!("the site {site} would not move into the cluster")).hint("nothing was changed; run `site.key.export` and `site.rm`, and after joining `site.key.import`"));
+    }
     let node = entrance.join(token, role, pause).await?;
     Ok(Joined { node, cluster, role })
 }

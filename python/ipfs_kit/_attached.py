@@ -25,38 +25,49 @@ _LOCAL = ("role", "ipfs_path", "cluster_name", "token")
 class Endpoint:
     """An API address and its credentials, under the names of the kit's arguments."""
 
-    api: str
+    api: str | None
     api_token: str | None
     api_token_file: str | None
+    api_ca_file: str | None = None
+    context: str | None = None
 
     @classmethod
     def take(cls, arguments: MutableMapping[str, Any]) -> Endpoint | None:
         """Removes its keys from a kit's arguments. Returns ``None`` if they name no address."""
-        api, token, file = (arguments.pop(field.name, None) for field in dataclasses.fields(cls))
-        if api is None:
+        api, token, file, ca_file, context = (arguments.pop(field.name, None) for field in dataclasses.fields(cls))
+        if context is not None and (api, token, file, ca_file) != (None,) * 4:
+            raise _invalid("a context has its own endpoints and credentials", "omit context, or the api arguments")
+        if ca_file is not None and not str(api).startswith("https://"):
+            raise _invalid("api_ca_file is given without HTTPS", 'add api="https://HOST:PORT"')
+        if api is None and context is None:
             if token is not None or file is not None:
                 raise _invalid("an API token is given without an address", 'add api="HOST:PORT"')
             return None
-        for name, value in (("api", api), ("api_token", token)):
+        for name, value in (("api", api), ("api_token", token), ("context", context)):
             if not isinstance(value, (str, type(None))):
                 raise TypeError(f"{name} must be a string, not {type(value).__name__}")
         for name in _LOCAL:
             if arguments.get(name) is not None:
                 hint = "pass an API token as api_token" if name == "token" else "omit one of them"
                 raise _invalid(f"{name} configures a local node and cannot be combined with api", hint)
-        if "://" in api:
-            raise _invalid("api is a URL", "use HOST:PORT or unix:PATH; the client does not speak HTTPS")
         if token is not None and file is not None:
             raise _invalid("api_token and api_token_file are both given", "omit one of them")
         # Otherwise the client would use the token of the local leecher.
-        if token is None and file is None and not api.startswith("unix:"):
+        if api is not None and token is None and file is None and not api.startswith("unix:"):
             raise _invalid(f"the node at {api} requires a token", "add api_token or api_token_file")
-        return cls(api, token, None if file is None else os.path.abspath(Path(file).expanduser()))
+        file, ca_file = (None if it is None else os.path.abspath(Path(it).expanduser()) for it in (file, ca_file))
+        return cls(api, token, file, ca_file, context)
 
     def __repr__(self) -> str:
         # It tells tokens apart without revealing them.
         digest = self.api_token and hashlib.sha256(self.api_token.encode()).hexdigest()[:12]
-        return f"Endpoint(api={self.api!r}, token_digest={digest!r}, api_token_file={self.api_token_file!r})"
+        shown = {**self.arguments(), "api_token": digest}
+        return f"Endpoint({shown!r})"
+
+    @property
+    def label(self) -> str:
+        """Names the node in messages."""
+        return self.api or f"the endpoints of {self.context}"
 
     def arguments(self) -> dict[str, str]:
         """The arguments with which another kit or a file system attaches to the same node."""
@@ -78,12 +89,16 @@ class AttachedNode(daemon.Daemon):
     def __init__(self, settings: AttachedSettings) -> None:
         super().__init__(settings)
         endpoint = settings.endpoint
-        self._address = endpoint.api
+        self._address = endpoint.label
         file = endpoint.api_token_file if endpoint.api_token is None else self._unnamed_file(endpoint.api_token)
         try:
-            self.node = _native.Node(self.folder, endpoint.api, file, settings.retry_for)
+            self.node = _native.Node(
+                self.folder, endpoint.api, file, settings.retry_for, endpoint.api_ca_file, endpoint.context
+            )
+        except _native.NodeError as error:
+            raise of_native(error) from None
         except ValueError as error:
-            raise _invalid(str(error), "use HOST:PORT or unix:PATH") from None
+            raise _invalid(str(error), "use https://HOST:PORT, HOST:PORT or unix:PATH") from None
 
     def _unnamed_file(self, token: str) -> str:
         """The client reads its token from a path, and again after a fork. This file has no name in any directory."""

@@ -58,7 +58,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -136,7 +136,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Takes in a CAR and pins its roots.
@@ -450,7 +450,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: Mapping[str, Any] | None = None,
         prefix: str = "",
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         statuses: Sequence[Literal["pinned", "partial", "pinning", "surplus", "failed"]] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
@@ -805,7 +805,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Import a CAR and pin its roots.
@@ -1439,7 +1439,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1521,7 +1521,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
         correlation_id: str | None = None,
@@ -1602,7 +1602,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1687,7 +1687,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1764,7 +1764,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -1820,7 +1820,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
         correlation_id: str | None = None,
@@ -1927,7 +1927,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID, or a local file or folder, on members.
@@ -2149,7 +2149,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -2246,7 +2246,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -2398,7 +2398,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Takes in a CAR and pins its roots.
@@ -2454,8 +2454,8 @@ class Operations:
 
         Runs ``metrics``.
 
-        :return: A result with ``cache``, ``cluster``, ``dead_letters``, ``live``, ``parts``, ``ready``, ``role``,
-            ``store``, ``uptime_ms``, ``version``.
+        :return: A result with ``cache``, ``cluster``, ``dead_letters``, ``live``, ``parts``, ``ready``,
+            ``remotes``, ``role``, ``store``, ``uptime_ms``, ``version``.
         """
 
     @forwarded
@@ -2675,6 +2675,18 @@ class Operations:
         """
 
     @forwarded
+    def node_retire(self, *, node: str = "", correlation_id: str | None = None) -> Result:
+        """Remove a member that is down, once other members have its replicas.
+
+        Runs ``node.retire``. Only for masters.
+
+        :param node: The member; empty means the node that receives the request, except when removing a member.
+        :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
+            ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
+            ``warnings``, ``zone``.
+        """
+
+    @forwarded
     def node_rm(self, *, node: str = "", correlation_id: str | None = None) -> Result:
         """Remove a member immediately and permanently.
 
@@ -2754,7 +2766,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Pin a CID in the cluster, or locally on a standalone node.
@@ -2993,7 +3005,7 @@ class Operations:
         direct: bool | None = None,
         id: int | None = None,
         name: str | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Remove a claim on a root; it stays pinned while other claims exist.
@@ -3098,7 +3110,7 @@ class Operations:
         expires_in_ms: int | None = None,
         name: str | None = None,
         new_name: str | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         unpin: bool = False,
         correlation_id: str | None = None,
     ) -> Result:
@@ -3561,6 +3573,94 @@ class Operations:
         :param service: The remote's name.
         :param id: The service's request ID.
         :return: A result with ``cid``, ``delegates``, ``id``, ``name``, ``status``.
+        """
+
+    @forwarded
+    def site_gateway(self, *, correlation_id: str | None = None) -> Result:
+        """Show where browsers reach the gateway.
+
+        Runs ``site.gateway``.
+
+        :return: A result with ``any_host``, ``url``.
+        """
+
+    @forwarded
+    def site_key_export(
+        self,
+        name: str,
+        *,
+        format: Literal["libp2p-protobuf-cleartext", "pem-pkcs8-cleartext"] = "libp2p-protobuf-cleartext",
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Export a site's private key, unencrypted.
+
+        Runs ``site.key.export``.
+
+        :param name: The key's name on this node; not ``self``.
+        :param format: The format of the key file.
+        :return: A result with ``key``.
+        """
+
+    @forwarded
+    def site_key_import(self, name: str, key: str, *, correlation_id: str | None = None) -> Result:
+        """Give the cluster the private key of a new or restored site.
+
+        Runs ``site.key.import``.
+
+        :param name: The name to store it under.
+        :param key: The key file, in base64. Its format is detected.
+        :return: A result with ``has_key``, ``id``, ``name``, ``sequence``, ``versions``.
+        """
+
+    @forwarded
+    def site_ls(self, *, correlation_id: str | None = None) -> Result:
+        """List sites with their versions.
+
+        Runs ``site.ls``.
+
+        :return: A result with ``items``.
+        """
+
+    @forwarded
+    def site_publish(
+        self,
+        name: str,
+        root: str,
+        *,
+        keep: int | None = None,
+        lifetime_ms: int | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Point a site's IPNS name to a pinned root.
+
+        Runs ``site.publish``.
+
+        :param name: Up to 64 letters, digits, ``.``, ``_`` and ``-``.
+        :param root: It must be pinned, and have its minimum replicas.
+        :param keep: How many versions stay pinned, from 1 to 50; by default as before, or 5.
+        :param lifetime_ms: How long each IPNS record is valid; by default as before, or 48 hours.
+        :return: A result with ``has_key``, ``id``, ``name``, ``sequence``, ``versions``.
+        """
+
+    @forwarded
+    def site_rm(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Delete a site's key and record, and unpin its versions.
+
+        Runs ``site.rm``.
+
+        :param name: Up to 64 letters, digits, ``.``, ``_`` and ``-``.
+        :return: A result with ``has_key``, ``id``, ``name``, ``sequence``, ``versions``.
+        """
+
+    @forwarded
+    def site_rollback(self, name: str, root: str, *, correlation_id: str | None = None) -> Result:
+        """Point a site's IPNS name to an earlier version.
+
+        Runs ``site.rollback``.
+
+        :param name: The site.
+        :param root: One of its versions. Later ones move to the end of the list, and are the first to be unpinned.
+        :return: A result with ``has_key``, ``id``, ``name``, ``sequence``, ``versions``.
         """
 
     @forwarded

@@ -45,6 +45,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
     ends a while after its last user; masters and workers stay until :meth:`stop`.
 
     With ``api="HOST:PORT"`` and ``api_token`` or ``api_token_file``, it attaches to the node at that address instead.
+    The address may be an ``https`` URL, with ``api_ca_file`` for a private CA. ``context`` names a saved context.
 
     :param metadata: ``role``, ``cluster_name``, ``ipfs_path`` and others, see the README.
     :param config: A YAML or JSON file with the same keys; ``metadata`` and the environment go before it.
@@ -306,7 +307,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
 
     def __repr__(self) -> str:
         if self._is_closed:
-            return f"<ipfs_kit of {self._endpoint.api if self._endpoint else self.settings.folder}: closed>"
+            return f"<ipfs_kit of {self._endpoint.label if self._endpoint else self.settings.folder}: closed>"
         told = ", ".join(f"{key} {value}" for key, value in self._glance().items())
         return f"<ipfs_kit: {told}>"
 
@@ -324,7 +325,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
         view = status["view"]
         glance = {
             "role": self.role,
-            **({"api": self._endpoint.api} if self._endpoint else {"folder": self.settings.folder}),
+            **({"api": self._endpoint.label} if self._endpoint else {"folder": self.settings.folder}),
             "cluster": f"{view['alive']} members, {view['pins']} pins" if view else "none",
             "stored": f"{status['usage']['used_bytes'] / 1e6:.1f} MB",
         }

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use ipfs_kit_client::address::ApiAddress;
+use ipfs_kit_client::address::Endpoint;
+use ipfs_kit_client::context::{Context, Contexts, read_ca};
+use ipfs_kit_client::folder::ApiToken;
 use ipfs_kit_client::{Client, Error, Target};
 use ipfs_kit_model::ops::{AddOptions, ByteRange, TableOutput, TablePageRequest};
 use pyo3::exceptions::PyValueError;
@@ -22,6 +24,8 @@ use crate::process::{Own, wait, wait_telling};
 #[pyclass(frozen, module = "ipfs_kit._native")]
 pub struct Node {
     target: Target,
+    /// Replaces the target.
+    context: Option<Context>,
     /// How long a call is tried again while that may help.
     patience: Duration,
     client: Mutex<Option<Own<Client>>>,
@@ -30,19 +34,34 @@ pub struct Node {
 #[pymethods]
 impl Node {
     #[new]
-    #[pyo3(signature = (folder, api=None, token_file=None, patience_s=0.0))]
+    #[pyo3(signature = (folder, api=None, token_file=None, patience_s=0.0, ca_file=None, context=None))]
     fn new(
         folder: PathBuf,
         api: Option<&str>,
         token_file: Option<PathBuf>,
         patience_s: f64,
+        ca_file: Option<PathBuf>,
+        context: Option<&str>,
     ) -> PyResult<Self> {
         let patience = Duration::try_from_secs_f64(patience_s)
             .map_err(|error| PyValueError::new_err(error.to_string()))?;
-        let address = api.map(str::parse::<ApiAddress>).transpose();
-        let address = address.map_err(|error| PyValueError::new_err(error.to_string()))?;
-        let target = Target { folder, address, token_file };
-        Ok(Self { target, patience, client: Mutex::new(None) })
+        let endpoint = api.map(str::parse::<Endpoint>).transpose();
+        let endpoint = endpoint.map_err(|error| PyValueError::new_err(error.to_string()))?;
+        let find_context = || {
+            Ok(match (context, &endpoint) {
+                (Some(name), _) => Some(Contexts::of_user()?.get(name)?),
+                (None, Some(endpoint)) if endpoint.is_tls => Some(Context {
+                    endpoints: vec![endpoint.clone()],
+                    token: ApiToken::read(&token_file.clone().unwrap_or_default())
+                        .map_err(|source| Error::Token { source })?,
+                    ca: ca_file.as_deref().map(read_ca).transpose()?.unwrap_or_default(),
+                }),
+                _ => None,
+            })
+        };
+        let context = find_context().map_err(|error: Error| raised(error))?;
+        let target = Target { folder, address: endpoint.map(|it| it.address), token_file };
+        Ok(Self { target, context, patience, client: Mutex::new(None) })
     }
 
     /// Runs an operation: JSON in, JSON out.
@@ -140,7 +159,11 @@ impl Node {
         if let Some(client) = place.as_ref().and_then(Own::get) {
             return Ok(client.clone());
         }
-        let client = Client::of(self.target.clone()).map_err(|error: Error| raised(error))?;
+        let client = self
+            .context
+            .as_ref()
+            .map_or_else(|| Client::of(self.target.clone()), Client::of_context)
+            .map_err(|error: Error| raised(error))?;
         let client = client.patient(self.patience);
         *place = Some(Own::new(client.clone()));
         Ok(client)

@@ -14,8 +14,14 @@ use crate::cluster::Cluster;
 /// Virtual time between two checks, in milliseconds. Each takes the next machine.
 const EVERY_MS: u64 = 200;
 /// Listed again here, so that a fault in the product's filter cannot hide itself.
-const MASTERS_ONLY: [TableId; 4] =
-    [TableId::AUDIT, TableId::REBALANCE, TableId::DENY_STAGED, TableId::OFFERS];
+const MASTERS_ONLY: [TableId; 6] = [
+    TableId::AUDIT,
+    TableId::REBALANCE,
+    TableId::DENY_STAGED,
+    TableId::OFFERS,
+    TableId::RETIRED,
+    TableId::SITE_KEYS,
+];
 
 /// Which view is checked next, and when.
 #[derive(Debug, Default)]

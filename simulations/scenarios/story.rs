@@ -42,7 +42,10 @@ pub async fn run(stage: &mut Stage, sabotage: &BTreeSet<Sabotage>) -> Result<(),
         let at = HostId(rng.within(0..=masters - 1) as usize);
         trees.push(add(stage, at, number).await?);
     }
-    faultless::nothing_was_repeated(stage).await?;
+    // An unattended start has had faults already.
+    if stage.cluster.borrow().seeds.is_empty() {
+        faultless::nothing_was_repeated(stage).await?;
+    }
     if sabotage.contains(&Sabotage::Feed) {
         stage.tell("sabotage: the feed is lost");
         stage.cluster.borrow().world.net.lose_requests(is_feed);

@@ -32,6 +32,7 @@ const SHARED_FILES: u32 = 400;
 const REMOTE: u32 = 500;
 /// Of a thousand seeds, so many have several disks in each machine.
 const DISKS: u32 = 400;
+const UNATTENDED: u32 = 400;
 
 const FAILURE_MODES: [FailureMode; 5] = [
     FailureMode::Unreachable,
@@ -84,6 +85,10 @@ impl Story {
         let of_disks = disk_failures(&mut Rng::new(seed, "disks"), &layout, self.duration.0);
         let checks = [
             (Check::Demo, true),
+            (
+                Check::Unattended,
+                of_disks.is_empty() && Rng::new(seed, "unattended").chance(UNATTENDED),
+            ),
             (Check::Disks, !of_disks.is_empty()),
             (Check::BulkPinning, rng.chance(BULK_PINNING)),
             (Check::Ttl, has_jump),

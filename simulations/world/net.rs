@@ -138,6 +138,15 @@ impl SimNetwork {
         self.state().set_slowness(host, factor);
     }
 
+    /// Gives a machine that is down another identity.
+    pub(crate) fn set_key(&self, host: HostId, key: PeerKey) {
+        let mut state = self.state();
+        state.cut(host, "the connection was reset");
+        state.by_key.retain(|_, it| *it != host);
+        state.by_key.insert(key, host);
+        state.host_mut(host).key = key;
+    }
+
     /// Gives a machine another address; its connections break.
     pub fn set_addr(&self, host: HostId, addr: String) {
         self.state().set_addr(host, addr);
@@ -266,6 +275,24 @@ impl Peers for SimPort {
                 Err(failure) => Err(failure.reason()),
             }
         })
+    }
+
+    fn identify(&self, seed: String) -> BoxFuture<'static, Vec<Result<(PeerKey, String), String>>> {
+        let port = self.clone();
+        let answer = async move {
+            let (host, key) = {
+                let state = port.net.state();
+                state
+                    .host_at(&seed)
+                    .map(|it| (it, state.host(it).key))
+                    .ok_or("connection refused")?
+            };
+            if host != port.host {
+                port.probe(key, seed.clone()).await?;
+            }
+            Ok((key, seed))
+        };
+        Box::pin(async { vec![answer.await] })
     }
 
     fn join(

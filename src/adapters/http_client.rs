@@ -13,7 +13,7 @@ mod progress;
 mod retry;
 #[cfg(test)]
 pub(crate) mod tests;
-pub mod trust;
+pub use ipfs_kit_client::trust;
 
 pub use progress::Download;
 pub(crate) use retry::retry_after;

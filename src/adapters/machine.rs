@@ -72,3 +72,13 @@ pub fn is_volatile(settings: &Settings) -> bool {
     !settings.storage.allow_volatile
         && paths.any(|path| matches!(magic(path), Ok(TMPFS_MAGIC | RAMFS_MAGIC)))
 }
+
+/// The memory of the machine, or the limit of the process's cgroup if that is less.
+pub fn memory_limit() -> Option<u64> {
+    Resources::read(Path::new("/"), None).memory.map(|memory| memory.total_bytes)
+}
+
+/// Identifies the running kernel, which all containers of a host share.
+pub fn boot_id() -> Option<String> {
+    Some(std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?.trim().to_owned())
+}

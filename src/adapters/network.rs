@@ -25,6 +25,8 @@ mod tests;
 use inbound::Translator;
 use members::Members;
 
+/// Addresses of one seed's name that are dialled.
+const SEED_ADDRS_MAX: usize = 32;
 /// Events that may wait for the router.
 const INBOUND_MAX: usize = 1024;
 /// How long a member that is not connected may take to be reached before a call is given up.
@@ -53,6 +55,13 @@ impl Libp2pNetwork {
         let (current, members, frames) = Default::default();
         let shared = Shared { config, runtime, frames_runtime, current, members, frames };
         Self { shared: Arc::new(shared) }
+    }
+
+    /// Waits until a run that was dropped has released its ports.
+    pub async fn stopped(&self) {
+        if let Some(handle) = self.shared.handle() {
+            handle.shutdown().await;
+        }
     }
 }
 
@@ -246,6 +255,38 @@ impl Peers for Libp2pNetwork {
                 .await
                 .map_err(|error| failed(&error).reason)
         })
+    }
+
+    fn identify(&self, seed: String) -> BoxFuture<'static, Vec<Result<(PeerKey, String), String>>> {
+        let (handle, own) = (self.shared.handle(), self.shared.config.keypair.peer_key());
+        let answers = async move {
+            let handle = handle.ok_or_else(|| "the network is down".to_owned())?;
+            let addrs = tokio::net::lookup_host(seed).await.map_err(|error| error.to_string())?;
+            let dial = async |addr: std::net::SocketAddr| {
+                let key =
+                    match tokio::time::timeout(CONNECT_WITHIN, handle.identify(addr.into(), None))
+                        .await
+                    {
+                        Ok(Ok(key)) => key,
+                        Ok(Err(net::DialError::OwnIdentity { .. })) => own,
+                        Ok(Err(error)) => return Err(failed(&error).reason),
+                        Err(_) => return Err("connection timed out".to_owned()),
+                    };
+                Ok((PeerKey(key.into()), addr.to_string()))
+            };
+            let addrs = Vec::from_iter(addrs.take(SEED_ADDRS_MAX));
+            let answers = futures_util::future::join_all(addrs.iter().copied().map(dial)).await;
+            // Nodes may listen on only one of the IP versions that their name has.
+            let works = Vec::from_iter(
+                addrs.iter().zip(&answers).filter(|it| it.1.is_ok()).map(|it| it.0.is_ipv4()),
+            );
+            let counted = addrs
+                .iter()
+                .zip(answers)
+                .filter(|it| works.is_empty() || works.contains(&it.0.is_ipv4()));
+            Ok(counted.map(|it| it.1).collect())
+        };
+        Box::pin(async { answers.await.unwrap_or_else(|reason| vec![Err(reason)]) })
     }
 
     fn join(

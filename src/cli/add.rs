@@ -57,19 +57,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: AddArgs) -> VerbResul
     let (paths, wrap) = (args.paths.clone(), args.wrap);
     let preserve = Preserve { mode: args.preserve_mode, mtime: args.preserve_mtime };
     let (rules, rules_file) = (args.ignore.clone(), args.ignore_rules_path.clone());
-    let (walk, survey) = off_thread(move || {
+    let (walk, survey) = survey(session, move || {
         let walk = if wrap { Walk::wrapped(&paths, hidden) } else { Walk::new(&paths, hidden) }?;
-        let walk = ignored::leave_out(walk, &rules, rules_file.as_deref())?.preserving(preserve);
-        let survey = walk.survey()?;
-        Ok((walk, survey))
+        Ok(ignored::leave_out(walk, &rules, rules_file.as_deref())?.preserving(preserve))
     })
     .await?;
-    let hidden = survey.hidden.describe("hidden");
-    let special = survey.special.describe("sockets, pipes or devices");
-    let ignored = survey.ignored.describe("ignored");
-    for skipped in [hidden, special, ignored].into_iter().flatten() {
-        session.say(&format!("skipped {skipped}"));
-    }
     let options = options(&session.client, &args, walk.default_name()).await?;
     let added = upload(session, Upload::Walk(walk, survey.bytes), &options).await?;
     finish(session, &args, &added, &options, &survey)
@@ -97,7 +89,7 @@ async fn standard_input<W: Write>(session: &mut Session<W>, args: AddArgs) -> Ve
 }
 
 /// What is added.
-enum Upload {
+pub(super) enum Upload {
     /// A tree, with the bytes of its files.
     Walk(Walk, u64),
     /// The bytes of one file.
@@ -128,7 +120,7 @@ async fn options(
     })
 }
 
-async fn upload<W: Write>(
+pub(super) async fn upload<W: Write>(
     session: &mut Session<W>,
     upload: Upload,
     options: &AddOptions,
@@ -251,4 +243,19 @@ async fn off_thread<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(|error| {
         CliError::new(Code::Internal, "reading the files stopped unexpectedly").because(&error)
     })?
+}
+
+/// Measures a walk, and says what it skips.
+pub(super) async fn survey<W: Write>(
+    session: &Session<W>,
+    walk: impl FnOnce() -> Result<Walk, CliError> + Send + 'static,
+) -> Result<(Walk, Survey), CliError> {
+    let (survey, walk) = off_thread(|| walk().and_then(|walk| Ok((walk.survey()?, walk)))).await?;
+    let hidden = survey.hidden.describe("hidden");
+    let special = survey.special.describe("sockets, pipes or devices");
+    let ignored = survey.ignored.describe("ignored");
+    for skipped in [hidden, special, ignored].into_iter().flatten() {
+        session.say(&format!("skipped {skipped}"));
+    }
+    Ok((walk, survey))
 }

@@ -13,6 +13,7 @@ mod files;
 mod follows;
 mod gateway;
 mod globals;
+mod groups;
 mod import;
 mod index;
 mod keys;
@@ -26,6 +27,7 @@ mod recovery;
 mod remote;
 mod remote_transfer;
 mod roles;
+mod sites;
 mod swarm;
 mod tasks;
 mod users;
@@ -34,7 +36,9 @@ mod values;
 pub use alerts::{AlertsCommand, EventsArgs};
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
 pub use cache::{CacheCommand, TierArg};
-pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TimeCommand, TokenCommand};
+pub use cluster::{
+    ClusterCommand, LimitsCommand, MemberCommand, SecretCommand, TimeCommand, TokenCommand,
+};
 pub use configuration::ClusterConfigCommand;
 pub use dag::{
     BlockCommand, DagCommand, DagExportArgs, DagGetArgs, DagImportArgs, PutArgs, StoreCommand,
@@ -47,7 +51,7 @@ pub use globals::Globals;
 pub use import::{ImportClusterArgs, ImportCommand, ImportKuboArgs};
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use keys::{KeyCommand, KeyFormatArg};
-pub use local::{ConfigCommand, HelpArgs};
+pub use local::{ConfigCommand, ContextCommand, HelpArgs};
 pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{
@@ -59,6 +63,7 @@ pub use recovery::{BackupArgs, RestoreArgs};
 pub use remote::{RemoteAddArgs, RemoteCommand, RemoteReconcileArgs, RemoteSetArgs};
 pub use remote_transfer::{BucketArgs, RemoteExportArgs, RemoteImportArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
+pub use sites::{PublishArgs, SiteCommand, SiteKeyCommand};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
 pub use tasks::{TaskCommand, TaskRunArgs};
 pub use users::{AuditCommand, UserCommand};
@@ -104,7 +109,11 @@ pub enum NodeCommand {
 #[derive(Debug, Subcommand)]
 pub enum ClientCommand {
     /// Show the state of the node and its cluster
-    Status,
+    Status {
+        /// Print nothing, and exit with 1 unless the node is ready; for health checks
+        #[arg(long)]
+        ready: bool,
+    },
     /// Watch the cluster in a terminal: health, members, pins and tasks
     Top,
     /// Print a link that logs a browser in to the web dashboard
@@ -133,6 +142,11 @@ pub enum ClientCommand {
     /// Read and write single blocks
     #[command(subcommand)]
     Block(BlockCommand),
+    /// Publish a directory as a website, under an IPNS name of the cluster
+    Publish(PublishArgs),
+    /// List and remove published sites, and save their keys
+    #[command(subcommand)]
+    Site(SiteCommand),
     /// Publish, resolve and store IPNS names
     #[command(subcommand)]
     Name(NameCommand),
@@ -205,7 +219,10 @@ pub enum ClientCommand {
     Doctor,
     /// Call an operation by name, with a JSON request
     Call(CallArgs),
-    /// Show the configuration
+    /// Save the endpoints and tokens of clusters, and select one
+    #[command(subcommand)]
+    Context(ContextCommand),
+    /// Show or change the node's configuration
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Print the versions of the binary, its protocols and its data formats
@@ -240,7 +257,7 @@ pub fn for_help() -> clap::Command {
     let command = Cli::command();
     let globals = command.get_arguments().filter(|arg| arg.is_global_set());
     let globals: Vec<Arg> = globals.map(|arg| arg.clone().hide(true)).collect();
-    command.mut_subcommands(|command| hide(&globals, command))
+    groups::grouped(command.mut_subcommands(|command| hide(&globals, command)))
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ use super::members::{MEMBER, MEMBERS, find, node_id, whom};
 use super::moves;
 use super::output::{Column, Format, Show, identifier, text};
 use super::progress::Verbosity;
+use super::scale;
 use super::session::Session;
 use super::{describe, export, raft, recovery};
 
@@ -109,6 +110,8 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
         MemberCommand::Promote { node } => return moves::change(session, node, Role::Master).await,
         MemberCommand::Demote { node } => return moves::change(session, node, Role::Worker).await,
         MemberCommand::Join { .. } => unreachable!("it ran before a node was looked for"),
+        MemberCommand::Scale { sets, remove } => return scale::run(session, &sets, remove).await,
+        MemberCommand::Retire { node } => return scale::retire(session, node).await,
         MemberCommand::Drain { node, deadline } => {
             return moves::drain(session, node.unwrap_or_default(), deadline).await;
         }
@@ -183,7 +186,10 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
         ClusterCommand::Export { everywhere } => return export::run(session, everywhere).await,
         ClusterCommand::Describe { bandwidth } => return describe::run(session, bandwidth).await,
         ClusterCommand::Backup(args) => return recovery::backup(session, args).await,
-        ClusterCommand::Restore(_) | ClusterCommand::Recover | ClusterCommand::Rejoin { .. } => {
+        ClusterCommand::Secret(_)
+        | ClusterCommand::Restore(_)
+        | ClusterCommand::Recover
+        | ClusterCommand::Rejoin { .. } => {
             unreachable!("they ran before a node was looked for")
         }
         ClusterCommand::Limits { set } => {

@@ -63,13 +63,7 @@ pub async fn config<W: Write>(
             }
         }
         ClusterConfigCommand::Set { pairs, base } => {
-            if pairs.len() % 2 != 0 {
-                let message = format!("{:?} has no value", pairs[pairs.len() - 1]);
-                return Err(CliError::new(Code::Usage, message)
-                    .hint("give a value after each name, such as `pins.replicas_max 4`")
-                    .into());
-            }
-            let pairs = pairs.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone()));
+            let pairs = key_values(&pairs)?.iter().cloned().map(<(String, String)>::from);
             set(session, pairs.collect(), base, "").await?;
         }
         ClusterConfigCommand::History => {
@@ -83,6 +77,14 @@ pub async fn config<W: Write>(
         }
     }
     Ok(Done::Fully)
+}
+
+pub(super) fn key_values(words: &[String]) -> Result<&[[String; 2]], CliError> {
+    match words.as_chunks() {
+        (_, [odd]) => Err(CliError::new(Code::Usage, format!("{odd:?} has no value"))
+            .hint("give a value after each name, such as `pins.replicas_max 4`")),
+        (pairs, _) => Ok(pairs),
+    }
 }
 
 /// Sets values and shows what holds then.

@@ -34,7 +34,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: DashboardArgs) -> Ver
         return Ok(Done::Fully);
     }
     let own = session.settings().folder.join(TOKEN_FILE);
-    let link = link(&url, session.globals().token_file.as_deref().unwrap_or(&own))?;
+    let globals = session.globals();
+    let link = match (&globals.api, &globals.context) {
+        (None, Some(name)) => sign(&url, &crate::client::saved_context(globals, name)?.token)?,
+        _ => link(&url, globals.token_file.as_deref().unwrap_or(&own))?,
+    };
     session.print(&json!({ "url": link }), LINK, "/url")?;
     session.say("The link works once, within 5 minutes, and logs in with every scope.");
     Ok(Done::Fully)
@@ -45,7 +49,7 @@ fn own_url<W: Write>(session: &Session<W>) -> Result<String, CliError> {
         CliError::new(Code::Usage, format!("the dashboard's URL is unknown, because {why}"))
             .hint("pass the URL at which your browser reaches it with --url")
     };
-    if session.globals().api.is_some() {
+    if session.globals().is_remote() {
         return Err(unknown("the node is given by its API address"));
     }
     let settings = session.settings();
@@ -66,6 +70,10 @@ pub fn link(url: &str, token_file: &Path) -> Result<String, CliError> {
             .because(&error)
             .hint("run this as the node's user, or open the dashboard and enter a named token")
     })?;
+    sign(url, &token)
+}
+
+fn sign(url: &str, token: &ApiToken) -> Result<String, CliError> {
     let code = login::issue(token.secret(), SystemClock.wall_ms()).map_err(|error| {
         CliError::new(Code::Internal, format!("cannot generate a login link: {error}"))
     })?;

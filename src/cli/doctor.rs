@@ -47,27 +47,13 @@ static COLUMNS: &[Column] = &[
 /// Runs the command. Fails if a check failed; warnings alone are a success.
 pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Done, Halt> {
     let loaded = config::load(&globals.sources(Vec::new())).map_err(CliError::from)?;
-    let mut findings = vec![judge::config(&loaded)];
-    let folder = &loaded.settings.folder;
-    if !folder.join("version").exists() {
-        findings.push(judge::no_folder(folder));
-        return report(&findings, out);
-    }
-    findings.push(judge::secrets(&secrets::exposed(folder)));
-    let node = look_at_node(globals, &loaded).await;
-    findings.push(judge::node(&node));
-    findings.push(open_files(folder, &node));
-    findings.push(match rustix::fs::statvfs(folder) {
-        Ok(space) => {
-            let free = space.f_bavail.saturating_mul(space.f_frsize);
-            judge::space(free, loaded.settings.storage.reserve_bytes)
-        }
-        Err(error) => judge::space_unknown(&error.into()),
-    });
-    let probed = folder.clone();
-    let syncs = tokio::task::spawn_blocking(move || sync_times(&probed)).await;
-    let syncs = syncs.unwrap_or_else(|error| Err(io::Error::other(error)));
-    findings.push(judge::syncs(&syncs));
+    let has_folder = loaded.settings.folder.join("version").exists();
+    let is_here =
+        |api: &String| has_folder && api.parse::<ApiAddress>().is_ok_and(|it| it.leads_here());
+    let is_remote = globals.is_remote() && !globals.api.as_ref().is_some_and(is_here);
+    let node = look_at_node(globals, &loaded, is_remote).await;
+    let mut findings =
+        if is_remote { vec![judge::node(&node)] } else { look_at_machine(&loaded, &node).await };
     match &node {
         Node::Runs { client, health, status } => {
             findings.splice(..0, status.pins.iter().flat_map(judge::pins));
@@ -85,6 +71,7 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
             }
         }
         Node::Starts { health, .. } => findings.extend(health.iter().flat_map(judge::health)),
+        Node::Absent | Node::Silent(_) if is_remote || !has_folder => {}
         Node::Absent | Node::Silent(_) => {
             // A running node reports this among its own warnings.
             findings.extend(judge::volatile(is_volatile(&loaded.settings), loaded.settings.role));
@@ -94,10 +81,10 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
     report(&findings, out)
 }
 
-async fn look_at_node(globals: &Globals, loaded: &Loaded) -> Node {
+async fn look_at_node(globals: &Globals, loaded: &Loaded, is_remote: bool) -> Node {
     let client = match client::find(globals, loaded) {
         Ok(client) => client,
-        Err(error) if error.code() == Code::NoNode => return Node::Absent,
+        Err(error) if error.code() == Code::NoNode && !is_remote => return Node::Absent,
         Err(error) => return Node::Silent(error),
     };
     let look = async {
@@ -112,7 +99,7 @@ async fn look_at_node(globals: &Globals, loaded: &Loaded) -> Node {
         Ok(Ok((health, Err(reason)))) => Node::Starts { reason, health: Some(health) },
         Ok(Err(reason)) if reason.code() == NOT_READY => Node::Starts { reason, health: None },
         Ok(Ok((health, Ok(status)))) => Node::Runs { client, health, status: status.into() },
-        Ok(Err(error)) if error.code() == Code::NoNode => Node::Absent,
+        Ok(Err(error)) if error.code() == Code::NoNode && !is_remote => Node::Absent,
         Ok(Err(error)) => Node::Silent(error),
         Err(_) => Node::Silent(CliError::new(Code::Timeout, "the node is not responding")),
     }
@@ -212,6 +199,31 @@ fn report<W: Write>(findings: &[Finding], out: &mut Output<W>) -> Result<Done, H
     Err(CliError::new(Code::Unhealthy, what)
         .hint("see the hint for each failed check above")
         .into())
+}
+
+/// The checks that need the node's own machine.
+async fn look_at_machine(loaded: &Loaded, node: &Node) -> Vec<Finding> {
+    let mut findings = vec![judge::config(loaded)];
+    let folder = &loaded.settings.folder;
+    if !folder.join("version").exists() {
+        findings.push(judge::no_folder(folder));
+        return findings;
+    }
+    findings.push(judge::secrets(&secrets::exposed(folder)));
+    findings.push(judge::node(node));
+    findings.push(open_files(folder, node));
+    findings.push(match rustix::fs::statvfs(folder) {
+        Ok(space) => {
+            let free = space.f_bavail.saturating_mul(space.f_frsize);
+            judge::space(free, loaded.settings.storage.reserve_bytes)
+        }
+        Err(error) => judge::space_unknown(&error.into()),
+    });
+    let probed = folder.clone();
+    let syncs = tokio::task::spawn_blocking(move || sync_times(&probed)).await;
+    let syncs = syncs.unwrap_or_else(|error| Err(io::Error::other(error)));
+    findings.push(judge::syncs(&syncs));
+    findings
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::io;
 
 use ipfs_kit_actors::node::StartError;
+use ipfs_kit_actors::node::bootstrap::BootstrapError;
 use ipfs_kit_actors::node::history::HistoryError;
 use ipfs_kit_actors::node::journal::JournalError;
 use ipfs_kit_actors::node::membership::JoinFailure;
@@ -30,6 +31,7 @@ pub const COPIED: &str = "run only one of the two; a copy of a data directory is
 const WRITABLE: &str = "the data directory and its contents must be owned by the user who runs the node, \
     writable, and on a healthy disk with free space; nothing was changed";
 
+const MOVE_SITE: &str = "nothing was changed; on the standalone node run ipfs-kit site key export and site rm, and after joining site key import";
 const DISK_FULL: &str = "free some space on the disk of the data directory, and try again; of the node's own files, \
     only cache/ may be deleted";
 
@@ -63,6 +65,8 @@ pub fn engine_error(error: &EngineError) -> CliError {
         ),
         EngineError::Member { .. } | EngineError::Archived { .. } | EngineError::OtherRole { .. }
         | EngineError::NoCluster { .. } => (Code::Conflict, Some(place_hint(error))),
+        EngineError::HasSite { .. } => (Code::Conflict, Some(MOVE_SITE.into())),
+        EngineError::Bootstrap(cause) => return bootstrap_error(error, cause),
         EngineError::Join(_) => (
             Code::Unreachable,
             Some("check that the masters are running and that their port is reachable from this machine".into()),
@@ -92,6 +96,29 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::Threads(_) | EngineError::Gateways(_) => (Code::Start, None),
     };
     said(code, error, if is_disk_full(error) { Some(DISK_FULL.into()) } else { hint })
+}
+
+fn bootstrap_error(error: &EngineError, cause: &BootstrapError) -> CliError {
+    let (code, hint): (AnyCode, _) = match cause {
+        BootstrapError::QuorumLost(_) => (
+            Code::NoQuorum.into(),
+            "no new cluster was founded; mount the masters' volumes again, or run ipfs-kit cluster recover on a \
+master that has its data, or restore a backup; see docs/guides/unattended.md",
+        ),
+        BootstrapError::Refused { code, .. } => (
+            code.clone(),
+            "check role and cluster.seeds; a member that was removed needs an empty data directory",
+        ),
+        BootstrapError::Genesis(_) => (
+            Code::Config.into(),
+            "give each master a name of its own, and list at most 7 in cluster.seeds",
+        ),
+        BootstrapError::Journal(_) => (Code::Store.into(), WRITABLE),
+        BootstrapError::Network(_) => {
+            (Code::Network.into(), "run ipfs-kit doctor to check the listen addresses")
+        }
+    };
+    said(code, error, Some(hint.into()))
 }
 
 fn is_disk_full(error: &(dyn Error + 'static)) -> bool {

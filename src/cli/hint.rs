@@ -1,8 +1,7 @@
 //! What a node or its client advises, in commands.
 
-use ipfs_kit_client::Error;
+use ipfs_kit_client::{Error, commands};
 use ipfs_kit_core::hint::{self, Step};
-use ipfs_kit_core::ops::{Operation, RemoteReconcile};
 
 /// What to do about a request that failed.
 pub fn of(error: &Error) -> Option<String> {
@@ -38,22 +37,10 @@ pub fn with_commands(text: &str) -> String {
     })
 }
 
-/// The parts of an operation's name are the command's words, and what it is given by name are flags, except a
-/// remote's name.
 fn command(name: &str, given: &str) -> String {
-    let mut typed = format!("ipfs-kit {}", name.replace('.', " "));
-    for word in given.split_whitespace() {
-        match word.split_once('=') {
-            Some(("name", remote)) if name.starts_with("remote.") => typed.extend([" ", remote]),
-            // Each action has a flag of its own.
-            Some(("action", action)) if name == RemoteReconcile::NAME => {
-                typed.extend([" --", action])
-            }
-            Some((flag, value)) => typed.extend([" --", flag, " ", value]),
-            None => typed.extend([" ", word]),
-        }
-    }
-    typed
+    let mut typed = vec!["ipfs-kit".to_owned(), commands::words(name)];
+    typed.extend(given.split_whitespace().map(|word| commands::argument(name, word)));
+    typed.join(" ")
 }
 
 /// How a step is taken from here.

@@ -37,8 +37,6 @@ mod walk;
 // Public for its fuzz target.
 pub use leveldb::scan as scan_leveldb;
 
-/// Selects the node when `--api` names Kubo.
-const API_VARIABLE: &str = "IPFS_KIT_API";
 /// How long a call is retried, so that an election does not end a long import.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -107,9 +105,10 @@ fn destination(globals: &Globals, args: &ImportKuboArgs) -> Result<Globals, CliE
     }
     let mut globals = globals.clone();
     if args.path.is_none() {
-        globals.api = std::env::var(API_VARIABLE).ok();
+        globals.api = None;
+        globals = crate::client::select_node(globals)?;
     }
-    if args.identity && globals.api.is_some() {
+    if args.identity && globals.is_remote() {
         return usage(
             "--identity writes to the node's data directory, but the node is selected by address",
             "run the command on the node's machine, with --folder",

@@ -1,8 +1,9 @@
 //! `init`: a new node's folder, keys and configuration.
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use ipfs_kit_client::folder::ApiToken;
 use ipfs_kit_config::{self as config, Entry, Loaded, Origin, Settings};
 use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::error_code::Code;
@@ -16,7 +17,7 @@ use serde_json::json;
 use super::args::{Globals, InitArgs};
 use super::engine_error::engine_error;
 use super::error::{CliError, Done, Halt};
-use super::output::{Format, Output};
+use super::output::{Column, Format, Output};
 use super::plain::say;
 use super::source::Source;
 
@@ -187,6 +188,50 @@ pub fn run(
         });
         output.record(&value, &[])?;
     }
+    Ok(Done::Fully)
+}
+
+/// For `up --init`: makes the node unless it exists.
+pub(super) fn ensure(settings: &Settings) -> Result<(), CliError> {
+    let place = match join_token(None)? {
+        _ if settings.folder.join("version").exists() => Place::Alone,
+        Some(token) => Place::Join(Box::new(check_token(&token.text, settings.role)?)),
+        None if settings.role == Role::Leecher || settings.is_unattended() => Place::Alone,
+        None => {
+            return Err(CliError::new(Code::Config, format!("a {} needs a cluster, and cluster.seeds is empty", settings.role))
+                .hint("set IPFS_KIT_CLUSTER_SEEDS to the masters' addresses; for a single master, IPFS_KIT_CLUSTER_MASTERS=1"));
+        }
+    };
+    init::ensure(settings, &place).map_err(|error| engine_error(&error))
+}
+
+/// Runs `cluster secret create`.
+pub(super) fn create_secrets(
+    files: &[PathBuf],
+    output: &mut Output<impl Write>,
+) -> Result<Done, Halt> {
+    static COLUMNS: &[Column] =
+        &[Column::text("FILE", "/file"), Column::text("CREATED", "/created")];
+    let mut rows = output.rows(COLUMNS);
+    for file in files {
+        let is_new = file.symlink_metadata().is_err();
+        if is_new {
+            ApiToken::replace(file).map_err(|error| {
+                CliError::new(Code::Destination, format!("cannot create {}", file.display()))
+                    .because_source(&error)
+                    .hint("name a file in a writable directory")
+            })?;
+        }
+        if !file.metadata().is_ok_and(|it| it.is_file() && it.len() > 0) {
+            let error = CliError::new(
+                Code::Destination,
+                format!("{} exists, and has no secret", file.display()),
+            );
+            return Err(error.hint("delete it, or name another file").into());
+        }
+        rows.push(&json!({ "file": file.to_string_lossy(), "created": is_new }))?;
+    }
+    rows.finish()?;
     Ok(Done::Fully)
 }
 

@@ -34,9 +34,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: KeyCommand) -> Ver
             client.run::<ops::KeyRm>(&KeyRequest { name }).await?
         }
         KeyCommand::Import { name, file } => {
-            let file = Source::open(&file)?.read_bounded(MAX_KEY_LEN_BYTES as u64, "a key")?;
-            let request = KeyImportRequest { name, key: BASE64.encode(&file) };
-            client.run::<ops::KeyImport>(&request).await?
+            client.run::<ops::KeyImport>(&import_request(name, &file)?).await?
         }
         KeyCommand::Ls => {
             let keys = client.run::<ops::KeyLs>(&Nothing {}).await?;
@@ -44,14 +42,17 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: KeyCommand) -> Ver
             return Ok(Done::Fully);
         }
         KeyCommand::Export { name, dest, format } => {
-            return export(session, name, dest, format).await;
+            return export::<ops::KeyExport, W>(session, name, dest, format).await;
         }
     };
     session.print(&info, KEY, "/id")?;
     Ok(Done::Fully)
 }
 
-async fn export<W: Write>(
+pub(super) async fn export<
+    O: ops::Operation<Request = KeyExportRequest, Response = ops::KeyExported>,
+    W: Write,
+>(
     session: &mut Session<W>,
     name: String,
     dest: Option<PathBuf>,
@@ -62,7 +63,7 @@ async fn export<W: Write>(
         KeyFormatArg::Pem => (KeyFormat::Pem, "pem"),
     };
     let request = KeyExportRequest { name: name.clone(), format };
-    let exported = session.client.run::<ops::KeyExport>(&request).await?;
+    let exported = session.client.run::<O>(&request).await?;
     let key = BASE64.decode(exported.key.as_bytes());
     let key = key.map_err(|_| CliError::new(Code::Protocol, "the exported key is not base64"))?;
     let dest = dest.unwrap_or_else(|| format!("{name}.{extension}").into());
@@ -93,4 +94,9 @@ fn write_secret(dest: &Path, secret: &[u8]) -> io::Result<()> {
     }
     let parent = dest.parent().filter(|parent| !parent.as_os_str().is_empty());
     File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+pub(super) fn import_request(name: String, file: &Path) -> Result<KeyImportRequest, CliError> {
+    let file = Source::open(file)?.read_bounded(MAX_KEY_LEN_BYTES as u64, "a key")?;
+    Ok(KeyImportRequest { name, key: BASE64.encode(&file) })
 }

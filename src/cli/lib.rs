@@ -34,7 +34,9 @@ mod cache;
 mod call;
 pub mod client;
 mod cluster;
+mod config_edit;
 mod configuration;
+mod contexts;
 mod dag;
 mod dashboard;
 pub mod demo;
@@ -74,8 +76,10 @@ mod rebalance;
 mod recovery;
 mod remote;
 mod roles;
+mod scale;
 pub mod session;
 pub mod signals;
+mod sites;
 mod source;
 mod status;
 mod stop;
@@ -94,10 +98,6 @@ const WORKER_THREADS: usize = 2;
 /// Bytes of standard output that are written at once.
 const STDOUT_LEN_BYTES: usize = 64 * 1024;
 
-/// Says where the API is, like `--api`. For commands that talk to a node; one that runs a node listens
-/// where its configuration says.
-const API_VARIABLE: &str = "IPFS_KIT_API";
-
 /// Runs the command line. A node that it starts opens its data directory with `disk`.
 pub fn main(disk: DiskMaker) -> ExitCode {
     let typed: Vec<OsString> = std::env::args_os().collect();
@@ -114,12 +114,12 @@ pub fn main(disk: DiskMaker) -> ExitCode {
     let result = match cli.command {
         Command::Node(command) => nodes::run(&cli.globals, command, disk),
         Command::Client(command) => {
-            let mut globals = cli.globals;
-            globals.api = globals.api.or_else(|| std::env::var(API_VARIABLE).ok());
             let file = std::io::stdout().as_fd().try_clone_to_owned().map(File::from);
             let stdout = BufWriter::with_capacity(STDOUT_LEN_BYTES, std::io::stdout());
-            let output = Output::new(stdout, globals.output).with_file(file.ok());
-            run_client(&globals, command, output)
+            let output = Output::new(stdout, format).with_file(file.ok());
+            client::select_node(cli.globals)
+                .map_err(Into::into)
+                .and_then(|globals| run_client(&globals, command, output))
         }
     };
     finish(result, format)
@@ -133,6 +133,10 @@ pub fn run_client<W: Write>(
 ) -> VerbResult {
     match command {
         ClientCommand::Config(command) => return local::config(globals, &mut output, &command),
+        ClientCommand::Context(command) => return contexts::run(globals, &mut output, command),
+        ClientCommand::Cluster(args::ClusterCommand::Secret(args::SecretCommand::Create {
+            files,
+        })) => return init::create_secrets(&files, &mut output),
         ClientCommand::Version => return local::version(&mut output),
         ClientCommand::Completions { shell } => return pages::completions(&mut output, shell),
         ClientCommand::Help(args) => return local::help(&mut output, &args),
@@ -169,6 +173,7 @@ async fn run_verb<W: Write>(
     match command {
         ClientCommand::Doctor => return doctor::run(globals, &mut output).await,
         ClientCommand::Import(command) => return import::run(globals, output, command).await,
+        ClientCommand::Status { ready: true } => return status::ready(globals, output).await,
         ClientCommand::Stop => return stop::run(globals).await,
         ClientCommand::Man { dir } => {
             // Waited for at the end of the runtime, so that all pages are there or none.
@@ -191,7 +196,9 @@ async fn run_verb<W: Write>(
 
 async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) -> VerbResult {
     match command {
-        ClientCommand::Status => status::status(session).await,
+        ClientCommand::Status { .. } => status::status(session).await,
+        ClientCommand::Publish(args) => sites::publish(session, args).await,
+        ClientCommand::Site(command) => sites::run(session, command).await,
         ClientCommand::Top => top::run(session).await,
         ClientCommand::Dashboard(args) => dashboard::run(session, args).await,
         ClientCommand::Add(args) => add::run(session, args).await,
@@ -228,6 +235,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Actors => status::actors(session).await,
         ClientCommand::Call(args) => call::run(session, args).await,
         ClientCommand::Config(_)
+        | ClientCommand::Context(_)
         | ClientCommand::Version
         | ClientCommand::Doctor
         | ClientCommand::Import(_)

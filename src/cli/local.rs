@@ -9,6 +9,7 @@ use ipfs_kit_core::ops;
 use serde_json::{Value, json};
 
 use super::args::{self, ConfigCommand, Globals, HelpArgs};
+use super::config_edit;
 use super::error::{CliError, Done, VerbResult, errors_text, exit_codes_text};
 use super::output::{Column, Format, Output, Show, text};
 use super::session::{to_value, warn};
@@ -45,9 +46,32 @@ pub fn config<W: Write>(
     out: &mut Output<W>,
     command: &ConfigCommand,
 ) -> VerbResult {
-    let loaded = config::load(&globals.sources(Vec::new())).map_err(CliError::from)?;
+    if globals.context.is_some() {
+        crate::client::refuse_context(globals)?;
+    }
+    let load = || {
+        config::load(&globals.sources(Vec::new()))
+            .inspect(|it| warn(globals, it))
+            .map_err(CliError::from)
+    };
     match command {
+        ConfigCommand::Set { pairs } => {
+            let pairs = crate::configuration::key_values(pairs)?;
+            return config_edit::edit(
+                globals,
+                out,
+                &Vec::from_iter(pairs.iter().map(|[key, value]| (&**key, Some(&**value)))),
+            );
+        }
+        ConfigCommand::Unset { keys } => {
+            return config_edit::edit(
+                globals,
+                out,
+                &Vec::from_iter(keys.iter().map(|key| (&**key, None))),
+            );
+        }
         ConfigCommand::Show { origin } => {
+            let loaded = load()?;
             let columns = if *origin { SETTINGS_WITH_ORIGIN } else { SETTINGS };
             let mut rows = out.rows(columns);
             for entry in &loaded.entries {
@@ -61,6 +85,7 @@ pub fn config<W: Write>(
             rows.finish()?;
         }
         ConfigCommand::Path => {
+            let loaded = load()?;
             let (path, exists) = match &loaded.file {
                 Some(path) => (path.clone(), true),
                 None => (loaded.settings.folder.join(config::FILE_NAME), false),
@@ -73,7 +98,6 @@ pub fn config<W: Write>(
             }
         }
     }
-    warn(globals, &loaded);
     Ok(Done::Fully)
 }
 

@@ -202,7 +202,7 @@ async fn warn_of_master<W: Write>(session: &Session<W>, found: &NodeInfo) -> Res
 }
 
 /// Polls until nothing is left, or nothing that could be moved. `true`: the deadline came first.
-async fn until_moved<W: Write>(
+pub(super) async fn until_moved<W: Write>(
     session: &Session<W>,
     request: &NodeRequest,
     deadline: Option<Duration>,
@@ -247,7 +247,7 @@ fn remaining(moving: &Moving) -> String {
     text
 }
 
-fn stuck(found: &NodeInfo, moving: &Moving) -> CliError {
+pub(super) fn stuck(found: &NodeInfo, moving: &Moving) -> CliError {
     let (node, count) = (found.node, moving.stuck_count);
     let pins = if count == 1 { "pin" } else { "pins" };
     let mut what = format!("{count} {pins} can't be moved off {}", whom(found));

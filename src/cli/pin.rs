@@ -342,7 +342,7 @@ fn report<W: Write>(session: &mut Session<W>, info: &PinInfo, done: Done) -> Ver
     Ok(done)
 }
 
-async fn wait_for<W: Write>(
+pub(super) async fn wait_for<W: Write>(
     session: &Session<W>,
     mut info: PinInfo,
     target: WaitFor,

@@ -102,6 +102,7 @@ pub async fn offline<W: Write>(
     command: &ClusterCommand,
 ) -> Option<VerbResult> {
     let settings = || -> Result<Settings, CliError> {
+        crate::client::refuse_context(globals)?;
         let loaded = config::load(&globals.sources(Vec::new()))?;
         warn(globals, &loaded);
         Ok(loaded.settings)
@@ -235,6 +236,9 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
             "this node had another root of the mutable files of {namespace}, which is pinned; if it is newer than the \
              backup, their owner gets it back with ipfs-kit call files.cp '{request}'"
         ));
+    }
+    for site in &left.sites {
+        lines.push(format!("the name of the site {site} will expire without its key: ipfs-kit site key import {site} FILE"));
     }
     for (node, claims) in &left.owners {
         lines.push(format!(

@@ -38,8 +38,8 @@ impl<W: Write> Session<W> {
 
     /// The URL of the gateway of the node in the data directory, if that is the node and it has one.
     pub fn gateway(&self) -> Option<String> {
-        let address = folder::gateway_address(&self.settings.folder)
-            .filter(|_| self.globals.api.is_none())?;
+        let address =
+            folder::gateway_address(&self.settings.folder).filter(|_| !self.globals.is_remote())?;
         let has_tls = !self.settings.gateway.tls_certificate.as_os_str().is_empty();
         matches!(address, config::ApiAddress::Tcp(_)).then(|| address.url(has_tls))
     }

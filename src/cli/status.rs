@@ -4,13 +4,13 @@ use std::io::Write;
 
 use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{Actors, Nothing, Status};
+use ipfs_kit_core::ops::{Actors, Health, Nothing, Status};
 use ipfs_kit_supervision::Snapshot;
 use serde_json::Value;
 
 use super::error::{CliError, Done, VerbResult};
 use super::hint::with_commands;
-use super::output::{Column, Format, Show, identifier, text};
+use super::output::{Column, Format, Output, Show, identifier, text};
 use super::session::Session;
 
 static STATUS: &[Column] = &[
@@ -112,6 +112,16 @@ pub async fn status<W: Write>(session: &mut Session<W>) -> VerbResult {
     let status = session.client.run::<Status>(&Nothing {}).await?;
     session.print(&status, STATUS, "/role")?;
     Ok(Done::Fully)
+}
+
+/// Runs `status --ready`. Container engines accept no exit code but 0 and 1.
+pub async fn ready<W: Write>(globals: &crate::args::Globals, out: Output<W>) -> VerbResult {
+    let check = async {
+        let health = Session::open(globals, out)?.client.run::<Health>(&Nothing {}).await?;
+        let reasons = Vec::from_iter(health.reasons.iter().map(|it| &*it.message)).join("; ");
+        health.ready.then_some(Done::Fully).ok_or_else(|| CliError::new(Code::NotReady, reasons))
+    };
+    check.await.map_err(|error| error.ended_by(1).into())
 }
 
 /// Runs `actors`.

@@ -17,7 +17,8 @@ const POLL: Duration = Duration::from_millis(20);
 
 /// Runs the command.
 pub async fn run(globals: &Globals) -> VerbResult {
-    if globals.api.is_some() {
+    crate::client::refuse_context(globals)?;
+    if globals.is_remote() {
         return Err(CliError::new(Code::Usage, "a node can't be stopped through its API")
             .hint("omit --api and IPFS_KIT_API, and select the data directory with --folder")
             .into());

@@ -11,6 +11,7 @@ use ipfs_kit_client::folder::TOKEN_FILE;
 use ipfs_kit_client::login;
 use ipfs_kit_config as config;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_engine::seeds::{self, Start};
 use ipfs_kit_engine::{self as engine, DiskMaker, Running};
 
 use super::args::{Globals, UpArgs};
@@ -50,17 +51,20 @@ pub async fn run(
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
-    if let Some(role) = args.role {
+    if args.init {
+        crate::init::ensure(&loaded.settings)?;
+    } else if let Some(role) = args.role {
         engine::init::refuse_role(&loaded.settings.folder, role).map_err(|e| engine_error(&e))?;
     }
     engine::former_listener::keep(&mut loaded, disk).map_err(|error| engine_error(&error))?;
     let mut stop = StopSignals::new()?;
     let manager = ServiceManager::of_process();
+    let mut start = Start::Normal;
     loop {
         let running = tokio::select! {
             biased;
             _ = stop.received() => return Ok(Done::Fully),
-            started = engine::start(&loaded.settings, sources.clone(), disk) => started.map_err(|error| engine_error(&error))?,
+            started = engine::start(&loaded.settings, sources.clone(), disk, start) => started.map_err(|error| engine_error(&error))?,
         };
         announce(&running, output)?;
         manager.ready(&format!("API at {}", addresses(&running)));
@@ -69,10 +73,17 @@ pub async fn run(
             next = until_stopped(running, args.idle_exit, &mut stop, &manager) => next?,
             never = return_free_memory() => match never {},
         };
-        match next {
+        start = match next {
             Next::End => return Ok(Done::Fully),
-            Next::StartAnew => {}
-        }
+            Next::StartAnew => Start::Normal,
+            Next::Rejected
+                if !loaded.settings.cluster.seeds.is_empty()
+                    && seeds::check(&loaded.settings).is_ok() =>
+            {
+                Start::Rejoin
+            }
+            Next::Rejected => return Err(not_wanted(&Expelled::NotAMember).into()),
+        };
     }
 }
 
@@ -91,6 +102,8 @@ enum Next {
     End,
     /// It is to be started again at once, as another member or of another cluster.
     StartAnew,
+    /// The cluster does not know it as a member.
+    Rejected,
 }
 
 /// Where the API answers, for people.
@@ -164,6 +177,10 @@ async fn until_stopped(
     }
     if let Some(Ended::Expelled(Expelled::LeftBehind(newer))) = &ended {
         running.remember(*newer).map_err(|error| engine_error(&error))?;
+    }
+    if let Some(Ended::Expelled(Expelled::NotAMember)) = &ended {
+        running.stop().await;
+        return Ok(Next::Rejected);
     }
     manager.stopping();
     tracing::info!(by_itself = ended.is_some(), "stopping");

@@ -81,6 +81,9 @@ impl FromStr for HostPort {
 
     fn from_str(text: &str) -> Result<Self, AddressError> {
         let fail = |reason| AddressError::new(text, reason);
+        if text.contains("://") {
+            return Err(fail("it is a URL; write host:port"));
+        }
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => {
                 let (ip, tail) =
@@ -201,6 +204,42 @@ impl FromStr for ApiAddress {
     }
 }
 
+/// Where a client reaches an API: an [`ApiAddress`], or an `http` or `https` URL without a path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Endpoint {
+    pub address: ApiAddress,
+    pub is_tls: bool,
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.is_tls { "https://" } else { "" }, self.address)
+    }
+}
+
+impl FromStr for Endpoint {
+    type Err = AddressError;
+
+    fn from_str(text: &str) -> Result<Self, AddressError> {
+        let (is_tls, port, rest) = match text.split_once("://") {
+            Some(("https", rest)) => (true, 443, rest.trim_end_matches('/')),
+            Some(("http", rest)) => (false, 80, rest.trim_end_matches('/')),
+            Some(("unix", _)) | None => return Ok(Self { address: text.parse()?, is_tls: false }),
+            Some(_) => {
+                return Err(AddressError::new(text, "a URL begins with https:// or http://"));
+            }
+        };
+        if rest.contains(['/', '@', '?', '#']) {
+            let shown = rest.rsplit('@').next().unwrap_or(rest);
+            return Err(AddressError::new(shown, "the URL may have only a host and a port"));
+        }
+        let has_port = rest.contains(':') && !rest.ends_with(']');
+        let address = if has_port { rest.parse() } else { format!("{rest}:{port}").parse() }?;
+        Ok(Self { address: ApiAddress::Tcp(address), is_tls })
+    }
+}
+
 /// Lets serde read and write an address as its text.
 macro_rules! address_as_text {
     ($type:ty) => {
@@ -222,6 +261,7 @@ macro_rules! address_as_text {
 
 address_as_text!(HostPort);
 address_as_text!(ApiAddress);
+address_as_text!(Endpoint);
 
 #[cfg(test)]
 mod tests;

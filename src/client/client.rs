@@ -2,6 +2,7 @@
 //! one form of error.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,7 +16,9 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::address::ApiAddress;
+use crate::context::{self, Context, ContextError};
 use crate::error::{Error, Innermost};
+use crate::failover::Failover;
 use crate::folder::{self, ApiToken, FolderError};
 use crate::left_out;
 use crate::link::{ConnectError, Link};
@@ -54,9 +57,11 @@ pub struct Target {
 /// A running node's API.
 #[derive(Clone, Debug)]
 pub struct Client {
-    link: Link,
-    folder: PathBuf,
-    address: ApiAddress,
+    link: Arc<Failover>,
+    /// `None` for a context.
+    folder: Option<PathBuf>,
+    /// Whether the node is known to run on this machine.
+    is_local: bool,
     /// How long a call is tried again.
     patience: Duration,
 }
@@ -82,8 +87,49 @@ impl Client {
                 Some(ApiToken::read(&file).map_err(|error| no_token(error, &folder))?)
             }
         };
-        let (link, patience) = (Link::new(address.clone(), token), Duration::ZERO);
-        Ok(Self { link, folder, address, patience })
+        let link = Failover::new(Link::new(address, token), []);
+        Ok(Self {
+            is_local: link.address().leads_here(),
+            link,
+            folder: Some(folder),
+            patience: Duration::ZERO,
+        })
+    }
+
+    /// Reaches a cluster through whichever of its endpoints is ready. Nothing is sent yet.
+    pub fn of_context(context: &Context) -> Result<Self, Error> {
+        let config = || {
+            crate::trust::config(&context::certificates(&context.ca)?)
+                .map(Arc::new)
+                .map_err(|it| it.to_string())
+        };
+        let tls = context
+            .endpoints
+            .iter()
+            .any(|it| it.is_tls)
+            .then(config)
+            .transpose()
+            .map_err(ContextError::Invalid)?;
+        let mut links = context.endpoints.iter().map(|it| {
+            Link::with_tls(
+                it.address.clone(),
+                Some(context.token.clone()),
+                tls.clone().filter(|_| it.is_tls),
+            )
+        });
+        let first =
+            links.next().ok_or_else(|| ContextError::Invalid("it has no endpoint".into()))?;
+        Ok(Self {
+            link: Failover::new(first, links),
+            folder: None,
+            is_local: false,
+            patience: Duration::ZERO,
+        })
+    }
+
+    /// Where requests go now.
+    pub fn address(&self) -> &ApiAddress {
+        self.link.address()
     }
 
     /// The same, but a call is tried again for that long while its failure says that this may help: nobody leads just now,
@@ -208,20 +254,23 @@ impl Client {
         }
         Err(match serde_json::from_slice::<Failure>(&answer.whole().await?) {
             Ok(failure) => failure.into(),
-            Err(_) => Error::Foreign { address: self.address.clone(), status: status.as_u16() },
+            Err(_) => Error::Foreign { address: self.address().clone(), status: status.as_u16() },
         })
     }
 
     fn not_sent(&self, reason: &ConnectError) -> Error {
-        let (folder, reason) = (self.folder.clone(), reason.clone());
+        let reason = reason.clone();
+        let Some(folder) = self.folder.clone() else {
+            return Error::Unreachable { address: self.address().clone(), reason };
+        };
         match reason {
             ConnectError::Absent(source) => Error::NotRunning { folder, source: Some(source) },
-            reason => Error::NotSent { address: self.address.clone(), folder, reason },
+            reason => Error::NotSent { address: self.address().clone(), folder, reason },
         }
     }
 
     fn broken(&self, error: impl std::error::Error + Send + Sync + 'static) -> Error {
-        Error::Broken { address: self.address.clone(), source: Innermost::of(error) }
+        Error::Broken { address: self.address().clone(), source: Innermost::of(error) }
     }
 
     /// Why a download broke off: the node remembers it for a while.
@@ -351,7 +400,7 @@ fn no_token(source: FolderError, folder: &Path) -> Error {
 fn may_repeat(route: &str, error: &Error) -> bool {
     let is_unapplied = match error {
         Error::Refused { failure } => failure.code != Code::Timeout,
-        other => matches!(other, Error::NotSent { .. }),
+        other => matches!(other, Error::NotSent { .. } | Error::Unreachable { .. }),
     };
     error.is_worth_a_wait() && (is_unapplied || !route.starts_with("/call/files."))
 }

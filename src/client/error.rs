@@ -20,6 +20,16 @@ use crate::walk::WalkError;
 /// Why there is no answer of use. Each has a stable [code](Error::code), the node's own among them.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// A context cannot be used.
+    #[error(transparent)]
+    Context(#[from] crate::context::ContextError),
+    /// No endpoint of a context took the request.
+    #[error("nothing was sent to {address}")]
+    Unreachable {
+        address: ApiAddress,
+        #[source]
+        reason: ConnectError,
+    },
     /// The node says so itself.
     #[error("{}", failure.message)]
     Refused {
@@ -172,7 +182,8 @@ impl Error {
             Self::Refused { failure } => return failure.code.clone(),
             Self::NotRunning { .. } | Self::NoFolder { .. } => Code::NoNode,
             Self::NoToken { .. } | Self::Token { .. } => Code::Unauthorised,
-            Self::NotSent { reason, .. } => reason.code(),
+            Self::NotSent { reason, .. } | Self::Unreachable { reason, .. } => reason.code(),
+            Self::Context(error) => error.code(),
             Self::Folder { .. } | Self::Broken { .. } | Self::CutOff { .. } => Code::Io,
             Self::NoResult | Self::Foreign { .. } | Self::Odd { .. } => Code::Protocol,
             Self::TooLarge { .. } => Code::TooLarge,
@@ -197,6 +208,15 @@ impl Error {
         let hint = match self {
             Self::Refused { failure } => return failure.hint.clone(),
             Self::NotRunning { .. } => "start the node",
+            Self::Context(_) => {
+                "check the name or the file; ipfs-kit context ls lists the contexts"
+            }
+            Self::Unreachable { reason: ConnectError::Tls(_), .. } => {
+                "check that api.tls_certificate is set and valid for that host; for a private CA, pass --ca-file, or api_ca_file in Python"
+            }
+            Self::Unreachable { .. } => {
+                "check the address, the token, and that the node runs with api.listen and api.expose"
+            }
             Self::NoFolder { .. } => "create a node there",
             Self::NoToken { .. } => "specify a token file, or create a node there",
             Self::NotSent { folder, .. } => {

@@ -28,19 +28,14 @@ const TOKEN_TEXT_LEN_BYTES_MIN: usize = 32;
 const FILE_LEN_BYTES_MAX: u64 = 4096;
 
 /// The secret that every request carries. It never appears in messages.
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
+#[serde(try_from = "String", into = "String")]
 pub struct ApiToken(String);
 
 impl ApiToken {
     /// Draws a new one and writes it; an existing file is left alone and is an error.
     pub fn create(path: &Path) -> Result<Self, FolderError> {
-        let mut bytes = [0u8; TOKEN_LEN_BYTES];
-        getrandom::fill(&mut bytes).map_err(|error| FolderError::Io {
-            doing: "generate a token for",
-            path: path.to_owned(),
-            source: error.into(),
-        })?;
-        let token = Self(bytes.iter().map(|byte| format!("{byte:02x}")).collect());
+        let token = Self::generate(path)?;
         let write = || {
             let mut file =
                 OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
@@ -51,37 +46,28 @@ impl ApiToken {
         Ok(token)
     }
 
+    fn generate(path: &Path) -> Result<Self, FolderError> {
+        let mut bytes = [0u8; TOKEN_LEN_BYTES];
+        getrandom::fill(&mut bytes).map_err(|error| FolderError::Io {
+            doing: "generate a token for",
+            path: path.to_owned(),
+            source: error.into(),
+        })?;
+        Ok(Self(bytes.iter().map(|byte| format!("{byte:02x}")).collect()))
+    }
+
     /// Draws a new one and puts it into the place of what is there; on an error that stays.
     pub fn replace(path: &Path) -> Result<Self, FolderError> {
-        let mut new = path.as_os_str().to_owned();
-        new.push(".new");
-        let new = PathBuf::from(new);
-        // What an interrupted attempt left.
-        match std::fs::remove_file(&new) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(failed("replace", &new)(error));
-            }
-            _ => {}
-        }
-        let token = Self::create(&new)?;
-        let put = || {
-            std::fs::rename(&new, path)?;
-            File::open(path.parent().unwrap_or(Path::new("/")))?.sync_all()
-        };
-        put().map_err(failed("replace", path))?;
+        let token = Self::generate(path)?;
+        replace_private(path, &token.0).map_err(failed("replace", path))?;
         Ok(token)
     }
 
     /// Reads it.
     pub fn read(path: &Path) -> Result<Self, FolderError> {
-        let text = read_bounded(path)?;
-        let token = text.trim();
-        let fits = token.len() >= TOKEN_TEXT_LEN_BYTES_MIN
-            && token.bytes().all(|byte| byte.is_ascii_graphic());
-        if !fits {
-            return Err(FolderError::Malformed { path: path.to_owned(), expected: "an API token" });
-        }
-        Ok(Self(token.to_owned()))
+        read_bounded(path)?
+            .try_into()
+            .map_err(|_| FolderError::Malformed { path: path.to_owned(), expected: "an API token" })
     }
 
     /// Whether `given` is this token, in a time that does not tell where they differ.
@@ -108,6 +94,35 @@ impl ApiToken {
     pub fn authorization(&self) -> String {
         format!("Bearer {}", self.0)
     }
+}
+
+impl TryFrom<String> for ApiToken {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let token = text.trim_start_matches('\u{feff}').trim();
+        let fits = token.len() >= TOKEN_TEXT_LEN_BYTES_MIN
+            && token.bytes().all(|byte| byte.is_ascii_graphic());
+        fits.then(|| Self(token.to_owned()))
+            .ok_or("a token is one line of at least 32 ASCII characters without spaces")
+    }
+}
+
+impl From<ApiToken> for String {
+    fn from(token: ApiToken) -> Self {
+        token.0
+    }
+}
+
+/// Writes a line to a file that only its owner can read, atomically and durably.
+pub fn replace_private(path: &Path, text: &str) -> io::Result<()> {
+    let new = path.with_added_extension(format!("{:x}.new", getrandom::u64()?));
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
+    let written = writeln!(file, "{text}")
+        .and_then(|()| file.sync_all())
+        .and_then(|()| std::fs::rename(&new, path));
+    written.inspect_err(|_| drop(std::fs::remove_file(&new)))?;
+    File::open(path.with_file_name("."))?.sync_all()
 }
 
 impl fmt::Debug for ApiToken {

@@ -1,5 +1,5 @@
 //! Connections to a node's API, none of which carries a request before the node has shown that it is one that may
-//! have it: by its user where the kernel knows it, elsewhere by what only who knows the token can say.
+//! have it: by its user where the kernel knows it, by its certificate, or by proving that it knows the token.
 
 use std::error::Error as StdError;
 use std::future::Future;
@@ -15,15 +15,18 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue};
 use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::proto::OperationFailure as Failure;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
 use crate::address::{ApiAddress, Host, HostPort};
@@ -68,6 +71,9 @@ pub enum ConnectError {
     /// It does not answer.
     #[error("the server at that address did not respond within {} s", CONNECT_MAX.as_secs())]
     Silent,
+    /// Its certificate is not trusted, or it does not speak TLS.
+    #[error("the TLS handshake failed: {0}")]
+    Tls(Arc<io::Error>),
 }
 
 impl ConnectError {
@@ -82,6 +88,8 @@ impl ConnectError {
                 _ => Code::Protocol,
             },
             Self::Foreign(_) => Code::Protocol,
+            Self::Tls(error) if error.kind() == io::ErrorKind::InvalidData => Code::Unauthorised,
+            Self::Tls(_) => Code::NoNode,
             Self::Silent => Code::Timeout,
         }
     }
@@ -111,24 +119,46 @@ pub fn whole(bytes: impl Into<Bytes>) -> Body {
 #[derive(Clone, Debug)]
 pub struct Link {
     pool: legacy::Client<Connector, Body>,
-    /// The `Authorization` header of a named token.
-    bearer: Option<HeaderValue>,
+    address: Arc<ApiAddress>,
+    /// Sent with every request.
+    headers: HeaderMap,
 }
 
 impl Link {
     /// Nothing is connected yet. The token is needed wherever the address is no unix socket.
     pub fn new(address: ApiAddress, token: Option<ApiToken>) -> Self {
-        let named = token.as_ref().filter(|token| token.is_named());
-        // A token has only visible ASCII characters, so it is a valid header.
-        let mut bearer = named.and_then(|token| HeaderValue::try_from(token.authorization()).ok());
-        if let Some(bearer) = &mut bearer {
-            bearer.set_sensitive(true);
+        Self::with_tls(address, token, None)
+    }
+
+    /// A proxy may end TLS and share its connections to the node. So each request then names its host and has the token.
+    pub(crate) fn with_tls(
+        address: ApiAddress,
+        token: Option<ApiToken>,
+        tls: Option<Arc<ClientConfig>>,
+    ) -> Self {
+        let bearer = token
+            .as_ref()
+            .filter(|token| token.is_named() || tls.is_some())
+            .map(ApiToken::authorization);
+        let host = tls.as_ref().map(|_| address.to_string().trim_end_matches(":443").to_owned());
+        let mut headers = HeaderMap::new();
+        for (name, text) in [(AUTHORIZATION, bearer), (HOST, host)] {
+            // Both have only visible ASCII characters.
+            if let Some(Ok(mut value)) = text.map(HeaderValue::try_from) {
+                value.set_sensitive(true);
+                headers.insert(name, value);
+            }
         }
-        let connector = Connector { address: Arc::new(address), token };
+        let address = Arc::new(address);
+        let connector = Connector { address: Arc::clone(&address), token, tls };
         let pool = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .build(connector);
-        Self { pool, bearer }
+        Self { pool, address, headers }
+    }
+
+    pub(crate) fn address(&self) -> &ApiAddress {
+        &self.address
     }
 
     /// Sends a request; its URL has to have a host, which says nothing about where to.
@@ -136,9 +166,7 @@ impl Link {
         &self,
         mut request: Request<Body>,
     ) -> Result<Response<Incoming>, legacy::Error> {
-        if let Some(bearer) = &self.bearer {
-            request.headers_mut().insert(AUTHORIZATION, bearer.clone());
-        }
+        request.headers_mut().extend(self.headers.clone());
         self.pool.request(request).await
     }
 }
@@ -148,6 +176,7 @@ impl Link {
 struct Connector {
     address: Arc<ApiAddress>,
     token: Option<ApiToken>,
+    tls: Option<Arc<ClientConfig>>,
 }
 
 impl Service<Uri> for Connector {
@@ -160,17 +189,21 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, _: Uri) -> Self::Future {
-        let Self { address, token } = self.clone();
+        let Self { address, token, tls } = self.clone();
         Box::pin(async move {
             let connected = async {
-                match &*address {
-                    ApiAddress::Unix(path) => connect_unix(path.clone()).await,
-                    ApiAddress::Tcp(address) => connect_tcp(address, token.as_ref()).await,
-                }
+                Ok(match (&*address, tls) {
+                    (ApiAddress::Unix(path), _) => {
+                        Pooled::new(connect_unix(path.clone()).await?.into_inner())
+                    }
+                    (ApiAddress::Tcp(address), None) => {
+                        Pooled::new(connect_tcp(address, token.as_ref()).await?.into_inner())
+                    }
+                    (ApiAddress::Tcp(address), Some(tls)) => connect_tls(address, tls).await?,
+                })
             };
             let connected = tokio::time::timeout(CONNECT_MAX, connected).await;
-            let connection = connected.unwrap_or(Err(ConnectError::Silent))?.into_inner();
-            Ok(TokioIo::new(Pooled::new(connection)))
+            connected.unwrap_or(Err(ConnectError::Silent)).map(TokioIo::new)
         })
     }
 }
@@ -184,10 +217,7 @@ async fn connect_unix(path: PathBuf) -> Result<TokioIo<Connection>, ConnectError
     Ok(TokioIo::new(Connection::Unix(stream)))
 }
 
-async fn connect_tcp(
-    HostPort { host, port }: &HostPort,
-    token: Option<&ApiToken>,
-) -> Result<TokioIo<Connection>, ConnectError> {
+async fn dial(HostPort { host, port }: &HostPort) -> Result<TcpStream, ConnectError> {
     let stream = match host {
         Host::Ip(ip) => TcpStream::connect((*ip, *port)).await,
         Host::Dns(name) => TcpStream::connect((name.as_str(), *port)).await,
@@ -195,6 +225,23 @@ async fn connect_tcp(
     let stream = stream.map_err(absent)?;
     // Requests are written at once; waiting for more only delays them.
     let _ = stream.set_nodelay(true);
+    Ok(stream)
+}
+
+async fn connect_tls(address: &HostPort, tls: Arc<ClientConfig>) -> Result<Pooled, ConnectError> {
+    let name = match &address.host {
+        Host::Ip(ip) => ServerName::from(*ip),
+        Host::Dns(name) => ServerName::try_from(name.clone()).map_err(foreign)?,
+    };
+    let stream = TlsConnector::from(tls).connect(name, dial(address).await?).await;
+    stream.map(Pooled::new).map_err(|error| ConnectError::Tls(Arc::new(error)))
+}
+
+async fn connect_tcp(
+    address: &HostPort,
+    token: Option<&ApiToken>,
+) -> Result<TokioIo<Connection>, ConnectError> {
+    let stream = dial(address).await?;
     let Some(token) = token else { return Err(ConnectError::Unproven) };
     let io = TokioIo::new(Connection::Tcp(stream));
     if token.is_named() {

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ipfs_kit_core::limits::{
-    ADDRS_MAX, LABEL_LEN_BYTES_MAX, LABELS_MAX, NODE_NAME_LEN_BYTES_MAX, TASK_PROGRAMS_MAX,
+    ADDRS_MAX, HOST_LEN_BYTES_MAX, LABEL_LEN_BYTES_MAX, LABELS_MAX, NODE_NAME_LEN_BYTES_MAX,
+    TASK_PROGRAMS_MAX,
 };
 use serde_json::Value;
 
@@ -27,6 +28,8 @@ pub enum Form {
     Switch,
     /// A name of letters, digits, dots, underscores and hyphens.
     Name(Emptiness),
+    /// Like a name, but as long as a DNS name; it may be empty.
+    Host,
     /// A folder; relative ones are resolved by the loader.
     Folder,
     /// A list of `host:port`.
@@ -113,6 +116,7 @@ impl Form {
             }
             (Self::Switch, Value::Bool(_)) => Ok(value.clone()),
             (Self::Name(emptiness), Value::String(text)) => read_name(text, *emptiness),
+            (Self::Host, Value::String(text)) => read_plain(text, HOST_LEN_BYTES_MAX),
             (Self::Folder, Value::String(text)) => read_folder(text),
             (Self::Addresses(purpose), Value::Array(items)) => read_addresses(items, *purpose),
             (Self::Gateways, Value::Array(items)) => read_gateways(items),
@@ -174,6 +178,7 @@ impl Form {
             Self::Name(_) => format!(
                 "a name of at most {NODE_NAME_LEN_BYTES_MAX} letters, digits, '.', '_' and '-'"
             ),
+            Self::Host => "a host name".to_owned(),
             Self::Folder => "a directory".to_owned(),
             Self::Addresses(_) => "a list of host:port".to_owned(),
             Self::Gateways => "a list of http or https URLs".to_owned(),
@@ -251,8 +256,12 @@ fn read_name(text: &str, emptiness: Emptiness) -> Result<Value, String> {
     if text.is_empty() && emptiness == Emptiness::Refused {
         return Err("it must not be empty".to_owned());
     }
-    if text.len() > NODE_NAME_LEN_BYTES_MAX {
-        return Err(format!("longer than {NODE_NAME_LEN_BYTES_MAX} bytes"));
+    read_plain(text, NODE_NAME_LEN_BYTES_MAX)
+}
+
+fn read_plain(text: &str, len_max: usize) -> Result<Value, String> {
+    if text.len() > len_max {
+        return Err(format!("longer than {len_max} bytes"));
     }
     match text.chars().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-')) {
         Some(c) => Err(format!("{c:?} is not allowed; use letters, digits, '.', '_' and '-'")),

@@ -17,6 +17,8 @@ pub struct GatewaySettings {
     pub listen: Option<ApiAddress>,
     /// Hosts of the subdomain gateway.
     pub domains: Vec<String>,
+    /// Where browsers reach the cluster's gateway.
+    pub url: Vec<address::GatewayUrl>,
     /// Whether blocks may come from outside the cluster.
     pub fetch: bool,
     /// Whether `/routing/v1` is served.

@@ -4,7 +4,7 @@
 //! `role` is `IPFS_KIT_ROLE`, `cluster.repair_grace` is `IPFS_KIT_CLUSTER_REPAIR_GRACE`. A list is
 //! written with commas.
 
-use ipfs_kit_core::limits::REPLICAS_MAX;
+use ipfs_kit_core::limits::{MASTERS_MAX, REPLICAS_MAX};
 use ipfs_kit_core::setting::config as cluster;
 
 use super::form::{AddressUse, Emptiness, Form};
@@ -41,6 +41,8 @@ pub struct Key {
 pub enum DefaultValue {
     /// This text, read like an environment variable.
     Text(&'static str),
+    /// This size, or the memory limit divided by this number if that is less.
+    Memory(&'static str, u64),
     /// The machine's host name.
     HostName,
     /// `.ipfs-kit` in the user's home.
@@ -52,7 +54,7 @@ impl DefaultValue {
     pub fn describe(&self) -> &'static str {
         match self {
             Self::Text("") => "empty",
-            Self::Text(text) => text,
+            Self::Text(text) | Self::Memory(text, _) => text,
             Self::HostName => "the host name",
             Self::HomeFolder => "~/.ipfs-kit",
         }
@@ -237,6 +239,30 @@ const OTHERS: &[Key] = &[
         "Maximum download rate for repair, that is for pins that another member holds; 0B means no limit.",
     ),
     key(
+        "cluster.seeds",
+        Form::Addresses(AddressUse::Advertise),
+        "",
+        "Addresses of the masters, where a node without a cluster asks to join, and a member looks for masters that have moved.",
+    ),
+    key(
+        "cluster.masters",
+        Form::Count(0, MASTERS_MAX as u64),
+        "0",
+        "Number of masters that found a cluster together if no seed has one; 0 means never.",
+    ),
+    key(
+        "cluster.secret_file",
+        Form::File,
+        "",
+        "File with the secrets that admit workers and leechers, one per line; for every member.",
+    ),
+    key(
+        "cluster.master_secret_file",
+        Form::File,
+        "",
+        "File with the secrets that admit masters, one per line; for masters only.",
+    ),
+    key(
         "cluster.heartbeat",
         Form::Duration(50, HOUR_MS),
         "1s",
@@ -303,6 +329,12 @@ const OTHERS: &[Key] = &[
         "Failure domain, such as a rack; replicas are spread across zones where possible.",
     ),
     key(
+        "host",
+        Form::Host,
+        "",
+        "Physical machine; replicas are spread across hosts where possible; empty means that nodes on one running kernel share a host.",
+    ),
+    key(
         "weight",
         Form::CountOrAuto(1, 1_000_000),
         AUTO,
@@ -357,24 +389,24 @@ const OTHERS: &[Key] = &[
         "preferred",
         "Policy if Landlock or seccomp is unavailable: preferred runs jobs with a warning, required refuses them, optional runs them silently.",
     ),
-    key(
-        "cache.max",
-        Form::Size(0, TIB),
-        "256MiB",
-        "Memory for caching blocks that were read but are not stored on this node; 0B disables this tier.",
-    ),
+    Key {
+        path: "cache.max",
+        form: Form::Size(0, TIB),
+        default: DefaultValue::Memory("256MiB", 8),
+        help: "Memory for caching blocks that were read but are not stored on this node; 0B disables this tier; the default is at most an eighth of the memory limit.",
+    },
     key(
         "cache.disk_max",
         Form::Size(0, TIB),
         "1GiB",
         "Disk space for cached blocks, in addition to storage.max, released when disk space runs low; 0B disables this tier.",
     ),
-    key(
-        "cache.prefetch",
-        Form::Size(0, TIB),
-        "32MiB",
-        "Memory for prefetched blocks; 0B disables prefetching.",
-    ),
+    Key {
+        path: "cache.prefetch",
+        form: Form::Size(0, TIB),
+        default: DefaultValue::Memory("32MiB", 32),
+        help: "Memory for prefetched blocks; 0B disables prefetching; the default is at most 1/32 of the memory limit.",
+    },
     key(
         "import.profile",
         Form::Choice(&["unixfs-v1-2025", "unixfs-v0-2015"]),
@@ -393,12 +425,12 @@ const OTHERS: &[Key] = &[
         "1m",
         "How soon new content is indexed while this node is the leader; 0s means only on request.",
     ),
-    key(
-        "index.memory",
-        Form::Size(0, TIB),
-        "512MiB",
-        "Memory for caching the index columns read by queries on this master.",
-    ),
+    Key {
+        path: "index.memory",
+        form: Form::Size(0, TIB),
+        default: DefaultValue::Memory("512MiB", 8),
+        help: "Memory for caching the index columns read by queries on this master; the default is at most an eighth of the memory limit.",
+    },
     key(
         "alerts.webhooks_file",
         Form::File,

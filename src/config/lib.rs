@@ -27,13 +27,15 @@ pub use ipfs::{IpfsSettings, WELL_KNOWN_PEERS, WELL_KNOWN_ROUTERS};
 pub use ipfs_kit_core::machine::SandboxPolicy;
 pub use ipfs_kit_core::member::{HoldChoice, Role};
 pub use kubo::KuboSettings;
-pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load, load_edited};
+pub use load::{
+    Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load, load_edited, locate, unknown_key,
+};
 pub use log_filter::{LogFilter, LogLevel};
 pub use origin::Origin;
 pub use pinning::PinningSettings;
 pub use remotes::{CREDENTIALS_FILE, CREDENTIALS_PREFIX, RemoteSettings};
 pub use storage::StorageDir;
-pub use write::{file_without, help_text, initial_file};
+pub use write::{EMPTY_FILE, file_without, help_text, initial_file};
 
 pub mod address;
 mod cluster_api;
@@ -104,6 +106,8 @@ pub struct Settings {
     pub pins: PinSettings,
     /// Failure domain; copies go to distinct zones where possible. Empty: a domain of its own.
     pub zone: String,
+    /// The physical machine; empty means the running kernel.
+    pub host: String,
     /// Share of the placement. `None`: one per usable GiB.
     #[serde(with = "quantity::count_or_auto")]
     pub weight: Option<u32>,
@@ -128,6 +132,11 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Whether a node without a cluster finds or founds one by itself.
+    pub fn is_unattended(&self) -> bool {
+        !self.cluster.seeds.is_empty() || (self.cluster.masters > 0 && self.role == Role::Master)
+    }
+
     /// The file with the credentials of remotes. It need not exist.
     pub fn credentials_file(&self) -> PathBuf {
         let named = &self.remotes.credentials_file;
@@ -168,6 +177,10 @@ pub struct ApiSettings {
     pub listen: Option<ApiAddress>,
     /// Name or number of the group whose members may use the node's sockets as its own user may. Empty: nobody.
     pub group: String,
+    /// Empty means a generated token.
+    pub token_file: PathBuf,
+    /// Empty means a generated token.
+    pub metrics_token_file: PathBuf,
     /// Whether it may be reached from other machines.
     pub expose: bool,
     /// Whether `/metrics` may be read without the token.
@@ -226,6 +239,14 @@ pub struct TransferSettings {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSettings {
+    /// Where the masters are looked for.
+    pub seeds: Vec<HostPort>,
+    /// Founders to expect; 0 means that this node founds no cluster.
+    pub masters: usize,
+    /// Empty if there is none.
+    pub secret_file: PathBuf,
+    /// Empty if there is none.
+    pub master_secret_file: PathBuf,
     /// How often a member renews its session.
     #[serde(with = "quantity::duration")]
     pub heartbeat: Duration,

@@ -17,11 +17,13 @@ pub const FILE_VARIABLE: &str = "IPFS_KIT_CONFIG";
 pub const JOIN_VARIABLE: &str = "IPFS_KIT_JOIN";
 
 /// Variables of the client that are no settings of a node.
-const CLIENT_VARIABLES: [&str; 11] = [
+const CLIENT_VARIABLES: [&str; 13] = [
     FILE_VARIABLE,
     JOIN_VARIABLE,
     "IPFS_KIT_API",
     "IPFS_KIT_TOKEN_FILE",
+    "IPFS_KIT_CA_FILE",
+    "IPFS_KIT_CONTEXT",
     "IPFS_KIT_OUTPUT",
     "IPFS_KIT_TIMEOUT",
     // Of the Python packages.
@@ -48,6 +50,8 @@ pub struct Sources {
     pub current_folder: PathBuf,
     /// The default name of the node.
     pub host_name: String,
+    /// The memory that the process may use, if that is known.
+    pub memory_bytes: Option<u64>,
 }
 
 /// One setting given on the command line.
@@ -76,6 +80,7 @@ impl Sources {
             file,
             home: std::env::home_dir().filter(|home| home.is_absolute()),
             current_folder: std::env::current_dir().unwrap_or_else(|_| PathBuf::from("/")),
+            memory_bytes: None,
             host_name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
         }
     }
@@ -121,6 +126,15 @@ pub fn load(sources: &Sources) -> Result<Loaded, ConfigError> {
 /// What [`load`] would return if the file had this text.
 pub fn load_edited(sources: &Sources, path: &Path, text: &str) -> Result<Loaded, ConfigError> {
     merge(sources, Some((path, text)))
+}
+
+/// The path of the configuration file, without reading it. It may not exist.
+pub fn locate(sources: &Sources) -> Result<PathBuf, ConfigError> {
+    if let Some(path) = file_path(sources) {
+        return Ok(path);
+    }
+    let folder = given_folder(sources).ok_or(ConfigError::NoHome)?;
+    Ok(file::find(&folder)?.unwrap_or_else(|| folder.join(crate::FILE_NAME)))
 }
 
 fn merge(sources: &Sources, edited: Option<(&Path, &str)>) -> Result<Loaded, ConfigError> {
@@ -170,6 +184,13 @@ fn defaults(sources: &Sources) -> Layers {
     let value_of = |key: &Key| match key.default {
         DefaultValue::Text(text) => {
             Some(key.form.read_text(text).expect("a test reads every default of the table"))
+        }
+        DefaultValue::Memory(text, divisor) => {
+            let share =
+                sources.memory_bytes.map_or(u64::MAX, |bytes| (bytes / divisor) >> 20 << 20);
+            Some(Value::from(crate::quantity::format_size(
+                crate::quantity::parse_size(text).ok()?.min(share),
+            )))
         }
         DefaultValue::HostName => Some(Value::from(host_name(&sources.host_name))),
         DefaultValue::HomeFolder => {
@@ -301,18 +322,19 @@ fn read_value(key: &Key, value: &Value, base: &Path, sources: &Sources) -> Resul
     }
 }
 
-fn unknown_key(name: &str) -> String {
+/// Why a key is not known, with the nearest one that is.
+pub fn unknown_key(name: &str) -> String {
     const SECRET_WORDS: [&str; 5] = ["token", "secret", "password", "private", "seed"];
     let lower = name.to_ascii_lowercase();
     if is_section(name) {
         return "expected a mapping of settings".to_owned();
     }
-    if SECRET_WORDS.iter().any(|word| lower.contains(word)) {
-        return "unknown key; secret keys and tokens are files in the data directory, never settings"
-            .to_owned();
-    }
     match suggest::nearest(name, KEYS.iter().map(|key| key.path)) {
         Some(near) => format!("unknown key; did you mean {near}?"),
+        None if SECRET_WORDS.iter().any(|word| lower.contains(word)) => {
+            "unknown key; secret keys and tokens are files in the data directory, never settings"
+                .to_owned()
+        }
         None => "unknown key; `ipfs-kit help config` lists all".to_owned(),
     }
 }

@@ -86,9 +86,11 @@ const PATHS: [&str; 3] = ["/a", "/b", "/c"];
 fn sample(path: &str, variant: usize) -> &'static str {
     match path {
         "role" => ["worker", "master", "leecher"][variant],
-        "name" | "zone" | "api.group" => ["a", "b", "c"][variant],
+        "name" | "zone" | "host" | "api.group" => ["a", "b", "c"][variant],
         "folder" | "tasks.programs" | "tasks.readable" | "tasks.gpu_directories" => PATHS[variant],
-        "listen" | "advertise" => ["10.0.0.1:1", "10.0.0.2:2,[::1]:3", "host.example:4"][variant],
+        "listen" | "advertise" | "cluster.seeds" => {
+            ["10.0.0.1:1", "10.0.0.2:2,[::1]:3", "host.example:4"][variant]
+        }
         "api.listen" => ["127.0.0.1:1", "unix:/s", "[::1]:3"][variant],
         "storage.max"
         | "storage.reserve"
@@ -103,8 +105,12 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "index.memory" => ["0B", "1GiB", "64MiB"][variant],
         "storage.gc_interval" => ["1s", "5m", "1h"][variant],
         "storage.scrub" | "storage.gc_grace" | "index.flush" => ["0s", "7d", "1h"][variant],
-        "gateways" | "ipfs.routers" => {
+        "gateways" | "ipfs.routers" | "gateway.url" => {
             ["https://a", "http://b:1/c,https://d", "https://e"][variant]
+        }
+        "cluster.masters" => ["1", "0", "1"][variant],
+        _ if path.ends_with("secret_file") || path.ends_with("token_file") => {
+            ["/s", "/t", "/u"][variant]
         }
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
         _ if ["kubo.", "pinning.", "cluster_api."].iter().any(|it| path.starts_with(it)) => {
@@ -134,6 +140,12 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "ipfs.peers" => ["5", "6", "7"][variant],
         "ipfs.timeout" => ["1s", "2s", "3s"][variant],
         "ipfs.swarm_key" | "alerts.webhooks_file" | "remotes.credentials_file" => PATHS[variant],
+        _ => cluster_sample(path, variant),
+    }
+}
+
+fn cluster_sample(path: &str, variant: usize) -> &'static str {
+    match path {
         "cluster.heartbeat" => ["2s", "3s", "4s"][variant],
         "cluster.lease" => ["11s", "12s", "1m"][variant],
         "cluster.repair_grace" => ["0s", "5m", "1h"][variant],

@@ -57,21 +57,15 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         "listen",
         format!("a {} needs an address to listen on", settings.role),
     );
-    let credentials = &settings.remotes.credentials_file;
     require(
-        !settings.tasks.readable.iter().any(|path| credentials.starts_with(path)),
-        "tasks.readable",
-        "remotes.credentials_file",
-        "tasks.readable contains remotes.credentials_file, so tasks could read it; move the file"
-            .to_owned(),
+        cluster.masters <= 1 || !cluster.seeds.is_empty(),
+        "cluster.seeds",
+        "cluster.masters",
+        "several masters need cluster.seeds to find each other".to_owned(),
     );
-    require(
-        !exposes_blocks(settings),
-        "tasks.readable",
-        "storage.dirs",
-        "tasks.readable contains a directory of storage.dirs, so tasks could read all content"
-            .to_owned(),
-    );
+    for (key, message) in exposed_to_tasks(settings) {
+        require(false, "tasks.readable", key, message);
+    }
     problems
 }
 
@@ -84,4 +78,23 @@ fn exposes_blocks(settings: &Settings) -> bool {
         .filter(|dir| dir.path.starts_with('/'))
         .map(|dir| resolved(dir.path.as_ref()));
     dirs.any(|dir| settings.tasks.readable.iter().any(|path| dir.starts_with(resolved(path))))
+}
+
+/// The settings whose files `tasks.readable` contains, each with the message.
+fn exposed_to_tasks(settings: &Settings) -> impl Iterator<Item = (&'static str, String)> {
+    let blocks =
+        "tasks.readable contains a directory of storage.dirs, so tasks could read all content";
+    let files = [
+        ("remotes.credentials_file", &settings.remotes.credentials_file),
+        ("cluster.secret_file", &settings.cluster.secret_file),
+        ("cluster.master_secret_file", &settings.cluster.master_secret_file),
+        ("api.token_file", &settings.api.token_file),
+    ];
+    files
+        .into_iter()
+        .filter(|(_, file)| settings.tasks.readable.iter().any(|path| file.starts_with(path)))
+        .map(|(key, _)| {
+            (key, format!("tasks.readable contains {key}, so tasks could read it; move the file"))
+        })
+        .chain(exposes_blocks(settings).then(|| ("storage.dirs", blocks.to_owned())))
 }

@@ -7,6 +7,11 @@ use super::form::Form;
 use super::keys::{DefaultValue, KEYS, Key};
 use super::load::Loaded;
 
+/// A file without settings.
+pub const EMPTY_FILE: &str = "# Configuration of one ipfs-kit node: only what differs from the defaults.\n\
+         # All settings: ipfs-kit help config\n\
+         # Effective values and their sources: ipfs-kit config show --origin\n";
+
 /// The initial configuration file for settings that were given by flag or environment. It holds only
 /// those that differ from their default; reading it back gives the same settings.
 pub fn initial_file(loaded: &Loaded) -> String {
@@ -15,11 +20,7 @@ pub fn initial_file(loaded: &Loaded) -> String {
 
 /// The same without one more setting, which somebody else decides.
 pub fn file_without(loaded: &Loaded, left_out: &str) -> String {
-    let mut text = String::from(
-        "# Configuration of one ipfs-kit node: only what differs from the defaults.\n\
-         # All settings: ipfs-kit help config\n\
-         # Effective values and their sources: ipfs-kit config show --origin\n",
-    );
+    let mut text = String::from(EMPTY_FILE);
     let mut section_open = "";
     for entry in &loaded.entries {
         // The file lies in the folder, so the folder goes without saying.

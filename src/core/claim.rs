@@ -32,7 +32,7 @@ pub enum Which {
     Named(String),
     /// The one with this number, if it is the owner's.
     Numbered(ClaimId),
-    /// Everybody's, except those that keep mutable files.
+    /// Everybody's, except those that keep mutable files or sites.
     All,
     /// The owner's that pass a filter.
     Matching(Filter),
@@ -51,7 +51,7 @@ pub(crate) struct Key<'a> {
 
 /// On a standalone node, callers without a named user share one claim on each root.
 pub fn is_shared(owner: Owner, source: Source) -> bool {
-    owner == Owner::Cluster && source != Source::Follow
+    owner == Owner::Cluster && !matches!(source, Source::Follow | Source::Site)
 }
 
 impl Key<'_> {

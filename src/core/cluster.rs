@@ -3,6 +3,7 @@
 pub(crate) mod address;
 pub mod announced;
 pub mod backup;
+pub mod bootstrap;
 pub mod connections;
 pub mod delta;
 pub mod failure;
@@ -10,6 +11,7 @@ pub mod follow;
 pub mod history;
 pub mod masters_clock;
 pub mod restored;
+pub mod secret;
 pub mod sync;
 pub mod time;
 pub mod timekeeper;

@@ -267,7 +267,9 @@ fn check_members(state: &ClusterState, found: &mut Found) {
         masters += usize::from(is_master);
         let has_no_place = member.raft == RaftStanding::None;
         // Raft lets go of a lost master after another one has its role.
-        let is_replaced = || state.decisions().is_some_and(|all| all.has_replaced(*node));
+        let is_replaced = || {
+            state.is_retired(*node) || state.decisions().is_some_and(|all| all.has_replaced(*node))
+        };
         expect(found, MEMBER_3, is_master || has_no_place || is_replaced(), || {
             format!("{node} is a {} and a {:?}", member.spec.role, member.raft)
         });

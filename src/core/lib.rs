@@ -38,6 +38,7 @@ pub mod restart;
 pub mod rights;
 pub mod role;
 pub mod setting;
+pub mod site;
 pub mod state;
 pub mod task;
 #[cfg(test)]

@@ -39,6 +39,9 @@ pub(crate) fn rewrite(
     if !before.as_ref().is_none_or(is_own) {
         return Err("it is a link, read-only, or another user's".into());
     }
+    // `config set` takes the same lock.
+    let directory = std::fs::File::open(folder)?;
+    directory.lock()?;
     let old = String::from_utf8(
         read_bounded(disk, name, config::FILE_LEN_BYTES_MAX)?.unwrap_or_default(),
     )?;
@@ -106,6 +109,21 @@ fn check_listeners(settings: &Settings) -> Result<(), Reason> {
     Ok(())
 }
 
+/// Refuses valid settings with which the node would not start.
+pub fn check_settings(settings: &Settings) -> Result<(), Reason> {
+    macro_rules! check_tls {
+($($section:ident)*) => {$(
+    let it = &settings.$section;
+    if it.listen.is_some() {
+        crate::tls::load(stringify!($section), &it.tls_certificate, &it.tls_key)?;
+    }
+)*};
+}
+    check_tls!(api gateway kubo cluster_api pinning dashboard);
+    swarm::check(&settings.ipfs)?;
+    check_listeners(settings)
+}
+
 impl ConfigFile {
     pub(crate) fn load(&self) -> Result<Loaded, Failure> {
         config::load(&self.sources).map_err(|it| {
@@ -123,9 +141,7 @@ impl ConfigFile {
     ) -> Result<String, Reason> {
         for entry in &loaded.entries {
             let (key, origin) = (entry.key.path, &entry.origin);
-            let Some((value, (section, name))) = changes.get(key).zip(key.split_once('.')) else {
-                continue;
-            };
+            let Some(value) = changes.get(key) else { continue };
             let value = match entry.key.default {
                 config::keys::DefaultValue::Text(default) if value.is_null() => {
                     entry.key.form.read_text(default)
@@ -139,13 +155,11 @@ impl ConfigFile {
             if matches!(origin, Origin::Environment { .. } | Origin::Flag { .. }) {
                 return Err(format!("{key} is set by the {origin}").into());
             }
-            text = config::with_setting(&text, section, name, &value).ok_or(format!(
-                "the way that its {section} section is written needs an edit by hand"
-            ))?;
+            text = config::with_setting(&text, key, Some(&value))
+                .ok_or(format!("the way that {key} is written needs an edit by hand"))?;
         }
         let edited = config::load_edited(&self.sources, path, &text).map_err(|it| describe(&it))?;
-        swarm::check(&edited.settings.ipfs)?;
-        check_listeners(&edited.settings)?;
+        check_settings(&edited.settings)?;
         Ok(text)
     }
 }

@@ -25,6 +25,12 @@ use super::exposure::Exposure;
 pub enum EngineError {
     #[error("{root} is only on a remote, which would not move into the cluster")]
     Archived { root: String },
+    /// A standalone node has a site.
+    #[error("the site {site} would not move into the cluster")]
+    HasSite { site: String },
+    /// The seeds led to no membership.
+    #[error(transparent)]
+    Bootstrap(#[from] ipfs_kit_actors::node::bootstrap::BootstrapError),
     /// The folder can't be used.
     #[error("the data directory {} can't be used", path.display())]
     Folder {

@@ -54,7 +54,7 @@ pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
         loaded.settings.api.listen = ADDRESS.parse().ok();
         let why = "the default of the release that created this data directory";
         let add = |_: &Path, old: String| {
-            Ok(config::with_setting(&old, "api", "listen", &ADDRESS.into())
+            Ok(config::with_setting(&old, "api.listen", Some(&ADDRESS.into()))
                 .ok_or("its api section is not in block style")?)
         };
         if let Err(reason) = crate::config_file::rewrite(loaded, &*disk, add) {

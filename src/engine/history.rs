@@ -215,6 +215,16 @@ pub async fn rejoin_with(
     let incarnation = next_incarnation(&settings.folder, &place.disk, &place.key)?;
     let runtime = tokio::runtime::Handle::current();
     let threads = Threads::start(runtime.clone()).map_err(EngineError::Threads)?;
+    // Its name may come from the service's environment, which this command lacks.
+    let own = before
+        .members
+        .iter()
+        .find(|it| it.id == before.node)
+        .filter(|_| crate::volume::is_marked(&settings.folder));
+    let settings = &Settings {
+        name: own.map_or(&settings.name, |it| &it.spec.name).clone(),
+        ..settings.clone()
+    };
     let admitted = joining::ask(settings, incarnation, (&threads, &runtime), token, role).await?;
     remove_join_token(&settings.folder)?;
     history::enter(&place.disk, &place.key, &admitted.membership).map_err(RecoverError::from)?;

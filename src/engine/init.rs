@@ -15,8 +15,9 @@ use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_client::folder::{ApiToken, METRICS_TOKEN_FILE, TOKEN_FILE};
 use ipfs_kit_config::{FILE_NAME as CONFIG_FILE, Settings};
+use ipfs_kit_core::cluster::bootstrap::Genesis;
 use ipfs_kit_core::cluster::token::JoinToken;
-use ipfs_kit_core::id::{ClusterId, Incarnation, PeerKey};
+use ipfs_kit_core::id::{ClusterId, PeerKey};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_net as net;
 use ipfs_kit_store::disk::Disk;
@@ -103,9 +104,7 @@ pub fn enter(
     refuse_member()?;
     secrets::refuse_exposed(path)?;
     let key = PeerKey(read_key(&path.join(KEY_FILE))?.peer_key().into());
-    if let Some(root) = local_state::read(&disk, &key)?.and_then(|state| state.first_archived()) {
-        return Err(EngineError::Archived { root: root.to_string() });
-    }
+    refuse_unmovable(&disk, &key)?;
     let founded = match place {
         Place::Found => Some(found(settings, key)?),
         Place::Alone | Place::Join(_) => None,
@@ -136,6 +135,24 @@ pub fn enter(
         journal::save_membership(&*disk, &membership)?;
     }
     Ok(key)
+}
+
+/// Refuses a standalone node that would lose something by joining a cluster.
+pub(crate) fn refuse_unmovable(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), EngineError> {
+    let Some(state) = local_state::read(disk, key)? else { return Ok(()) };
+    let archived =
+        state.first_archived().map(|root| EngineError::Archived { root: root.to_string() });
+    archived
+        .or_else(|| state.first_site().map(|site| EngineError::HasSite { site }))
+        .map_or(Ok(()), Err)
+}
+
+/// For `up --init`: makes the node unless it exists. No setting is written.
+pub fn ensure(settings: &Settings, place: &Place) -> Result<(), EngineError> {
+    if !crate::volume::mark(&settings.folder)? {
+        init(settings, place, ipfs_kit_config::EMPTY_FILE)?;
+    }
+    Ok(())
 }
 
 /// Refuses a role that the node of a folder can't start with.
@@ -190,7 +207,7 @@ fn found(settings: &Settings, key: PeerKey) -> Result<Membership, EngineError> {
     SystemEntropy.fill(&mut id);
     let spec = spec_of(settings, key, Role::Master);
     let now = SystemClock.wall_ms();
-    let founded = membership::found(ClusterId(id), &spec, Incarnation(now), now);
+    let founded = membership::found(&Genesis::single(ClusterId(id), &spec, now), key);
     founded.map(|(_, membership)| membership).map_err(EngineError::Spec)
 }
 

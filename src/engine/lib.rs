@@ -23,7 +23,7 @@ use ipfs_kit_adapters::machine::{Syncs, SystemMachine, TimedDisk, is_volatile};
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_config::{ApiAddress, Settings};
 use ipfs_kit_core::cluster::token::JoinToken;
-use ipfs_kit_core::id::{ClusterId, PeerKey};
+use ipfs_kit_core::id::{ClusterId, Incarnation, PeerKey};
 use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_http::Tokens;
@@ -47,14 +47,18 @@ mod naming;
 mod native_api;
 mod optional_apis;
 mod own_runtime;
+mod provided;
 pub mod secrets;
+pub mod seeds;
 mod settings;
 mod swarm;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod volume;
 
 pub use addresses::advertised;
+pub use config_file::check_settings;
 pub use entering::Entering;
 pub use error::EngineError;
 pub use files::{DiskMaker, IPFS_KEY_FILE, real_disk};
@@ -144,6 +148,7 @@ pub async fn start(
     settings: &Settings,
     sources: ipfs_kit_config::Sources,
     disk: DiskMaker,
+    start: seeds::Start,
 ) -> Result<Running, EngineError> {
     let folder = &settings.folder;
     let syncs = Arc::new(Syncs::default());
@@ -153,6 +158,7 @@ pub async fn start(
     let key = PeerKey(keypair.peer_key().into());
     leftovers::remove(folder);
     let incarnation = files::next_incarnation(folder, &disk, &key)?;
+    provided::install_tokens(settings)?;
     let tokens = Tokens::open(folder)?;
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
@@ -162,29 +168,10 @@ pub async fn start(
     let (mut interfaces, gateway) = interfaces(settings, &native, context).await?;
     let outside = outside(settings, &disk, &mut interfaces).await?;
 
-    let mut membership = journal::load_membership(&*disk)?;
-    let joining = files::read_join_token(folder)?;
-    let cluster =
-        cluster_of(settings, membership.as_ref(), joining.as_ref().map(|(token, _)| token))?;
-    let mut network = None;
-    if let Some(cluster) = cluster {
-        check_listen(&settings.listen).await?;
-        joining::refuse_rival(settings, &disk, membership.as_ref(), key).await?;
-        let config = net_config(settings, keypair, incarnation, cluster);
-        network =
-            Some(Arc::new(Libp2pNetwork::new(config, runtime.clone(), executor.apart_runtime())));
-    }
-    let mut admission = None;
-    if let (None, Some((token, role)), Some(network)) = (&membership, &joining, &network) {
-        let spec = spec_of(settings, key, role.unwrap_or(settings.role));
-        let admitted = joining::join(spec, token, network).await?;
-        journal::save_membership(&*disk, &admitted.membership)?;
-        membership = Some(admitted.membership.clone());
-        admission = Some(admitted);
-    }
-    if membership.is_some() {
-        files::remove_join_token(folder)?;
-    }
+    let by_secret = seeds::join(settings, start, incarnation, &disk, &executor).await?;
+    let (membership, network, by_token) =
+        connect(settings, keypair, incarnation, &disk, &executor).await?;
+    let admission = by_secret.or(by_token);
 
     let is_alone = membership.is_none();
     let (entrance, entering) =
@@ -199,7 +186,8 @@ pub async fn start(
         announce: settings.ipfs.announced(),
         webhooks: webhooks(settings)?,
         remote_clients: Arc::new(clients),
-        naming: naming::open(settings, &disk, executor.clone())?,
+        naming: naming::open(settings, &disk, executor.clone(), gateway.as_deref())?,
+        secrets: Arc::new(provided::SecretFiles::of(settings)),
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,
         machine,
@@ -214,6 +202,44 @@ pub async fn start(
     let node = node::start(told, world).await?;
     let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
     Ok(Running { node, native, addrs, admission, entering, gateway, shutdown, lock })
+}
+
+/// The node's membership and network, after joining if it has a token; neither for a standalone node.
+async fn connect(
+    settings: &Settings,
+    keypair: ipfs_kit_net::Keypair,
+    incarnation: Incarnation,
+    disk: &Arc<dyn Disk>,
+    executor: &Threads,
+) -> Result<(Option<Membership>, Option<Arc<Libp2pNetwork>>, Option<Admission>), EngineError> {
+    let (folder, key) = (&settings.folder, PeerKey(keypair.peer_key().into()));
+    let mut membership = journal::load_membership(&**disk)?;
+    let joining = files::read_join_token(folder)?;
+    let cluster =
+        cluster_of(settings, membership.as_ref(), joining.as_ref().map(|(token, _)| token))?;
+    let mut network = None;
+    if let Some(cluster) = cluster {
+        check_listen(&settings.listen).await?;
+        joining::refuse_rival(settings, disk, membership.as_ref(), key).await?;
+        let config = net_config(settings, keypair, incarnation, cluster);
+        network = Some(Arc::new(Libp2pNetwork::new(
+            config,
+            tokio::runtime::Handle::current(),
+            executor.apart_runtime(),
+        )));
+    }
+    let mut admission = None;
+    if let (None, Some((token, role)), Some(network)) = (&membership, &joining, &network) {
+        let spec = spec_of(settings, key, role.unwrap_or(settings.role));
+        let admitted = joining::join(spec, token, network).await?;
+        journal::save_membership(&**disk, &admitted.membership)?;
+        membership = Some(admitted.membership.clone());
+        admission = Some(admitted);
+    }
+    if membership.is_some() {
+        files::remove_join_token(folder)?;
+    }
+    Ok((membership, network, admission))
 }
 
 fn lock_folder(

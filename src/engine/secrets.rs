@@ -13,6 +13,7 @@ use ipfs_kit_config::CREDENTIALS_FILE;
 use super::error::{EngineError, file_error};
 pub use super::exposure::Exposure;
 use super::files::{IPFS_KEY_FILE, KEY_FILE};
+use super::volume;
 
 /// Files of a node's folder whose secrets last. The join token is none: it works once, at the next start.
 pub const SECRET_FILES: [&str; 5] =
@@ -28,8 +29,13 @@ const ALL_WRITE: u32 = 0o002;
 const STICKY: u32 = 0o1000;
 
 /// Refuses a folder whose secrets others may read or write. Nothing is repaired: whoever could read a
-/// key may have it, and only the operator knows what to do about that.
+/// key may have it, and only the operator knows what to do about that. The group of a [`volume`] is the exception.
 pub(super) fn refuse_exposed(folder: &Path) -> Result<(), EngineError> {
+    if volume::is_marked(folder) {
+        ["", KEYS_DIR, ipfs_kit_remote::TOKENS_DIR]
+            .iter()
+            .try_for_each(|it| volume::restrict(&folder.join(it)))?;
+    }
     match exposed(folder)? {
         Some((path, exposure)) => Err(EngineError::Exposed { path, exposure }),
         None => Ok(()),
@@ -46,10 +52,13 @@ pub(super) fn refuse_exposed_place(folder: &Path) -> Result<(), EngineError> {
 
 /// The folder itself, or one on the way to it, if others may write there.
 fn exposed_place(folder: &Path) -> io::Result<Option<(PathBuf, Exposure)>> {
+    // The root of a volume is the data directory or its parent.
+    let is_volume = volume::is_marked(folder);
     let typed = std::path::absolute(folder)?;
     let metadata = known(fs::metadata(&typed))?;
     let trusted = trusted_users();
     if let Some(metadata) = &metadata
+        && !is_volume
         && metadata.mode() & OTHERS_WRITE != 0
     {
         return Ok(Some((typed, Exposure::Writable(metadata.mode() & 0o7777))));
@@ -57,7 +66,8 @@ fn exposed_place(folder: &Path) -> io::Result<Option<(PathBuf, Exposure)>> {
     // Links on the way have two places: their own, and where they lead.
     let there = typed.ancestors().find_map(|path| fs::canonicalize(path).ok());
     for path in [Some(typed), there].into_iter().flatten() {
-        for (entry, parent) in path.ancestors().zip(path.ancestors().skip(1)) {
+        for (entry, parent) in path.ancestors().zip(path.ancestors().skip(1)).skip(is_volume.into())
+        {
             let Some(above) = known(fs::metadata(parent))? else { continue };
             let owner = known(fs::symlink_metadata(entry))?.map(|entry| entry.uid());
             let node_owner = metadata.as_ref().map(MetadataExt::uid);

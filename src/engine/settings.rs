@@ -17,6 +17,22 @@ pub(super) fn role_of(settings: &Settings, membership: Option<&Membership>) -> R
     membership.and_then(Membership::role).unwrap_or(settings.role)
 }
 
+fn ms(duration: Duration) -> u64 {
+    duration.as_millis() as u64
+}
+
+pub(super) fn timing_of(settings: &Settings) -> Timing {
+    let cluster = &settings.cluster;
+    Timing {
+        heartbeat_ms: ms(cluster.heartbeat),
+        lease_ms: ms(cluster.lease),
+        repair_grace_ms: ms(cluster.repair_grace),
+        beacon_ms: (ms(cluster.heartbeat) / 2).max(50),
+        gc_ms: ms(settings.storage.gc_interval),
+        gc_grace_ms: ms(settings.storage.gc_grace),
+    }
+}
+
 /// All that the actors are told.
 pub(super) fn node_settings(
     settings: &Settings,
@@ -25,16 +41,7 @@ pub(super) fn node_settings(
     membership: Option<Membership>,
     incarnation: Incarnation,
 ) -> NodeSettings {
-    let ms = |duration: Duration| duration.as_millis() as u64;
-    let cluster = &settings.cluster;
-    let timing = Timing {
-        heartbeat_ms: ms(cluster.heartbeat),
-        lease_ms: ms(cluster.lease),
-        repair_grace_ms: ms(cluster.repair_grace),
-        beacon_ms: (ms(cluster.heartbeat) / 2).max(50),
-        gc_ms: ms(settings.storage.gc_interval),
-        gc_grace_ms: ms(settings.storage.gc_grace),
-    };
+    let timing = timing_of(settings);
     let hash_threads = settings.import.hash_threads.map_or_else(
         || std::thread::available_parallelism().map_or(1, usize::from),
         |threads| threads as usize,
@@ -48,6 +55,11 @@ pub(super) fn node_settings(
             None => MemberSpec { addrs: Vec::new(), ..spec_of(settings, key, role) },
         },
         membership,
+        seed_addrs: settings.cluster.seeds.iter().map(ToString::to_string).collect(),
+        host: Some(settings.host.clone())
+            .filter(|it| !it.is_empty())
+            .or_else(ipfs_kit_adapters::machine::boot_id)
+            .unwrap_or_default(),
         incarnation,
         seed: u64::from_le_bytes(seed) ^ incarnation.0,
         timing,

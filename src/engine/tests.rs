@@ -44,7 +44,8 @@ fn settings(directory: &std::path::Path, role: &str) -> Settings {
 
 /// `more` names the services that only this kind of node runs.
 async fn download_through_panics(settings: &Settings, more: &str) {
-    let running = start(settings, Default::default(), files::real_disk).await.unwrap();
+    let running =
+        start(settings, Default::default(), files::real_disk, seeds::Start::Normal).await.unwrap();
     let (node, tree) = (running.node.api(), running.node.parts().tree.clone());
     let (events, _progress) = tokio::sync::mpsc::channel(4096);
     let cid = node.add(Box::new(Sevens), AddOptions::default(), events).await.unwrap().root;

@@ -5,16 +5,18 @@ pub(crate) mod leaving;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::command::{Op, Outcome};
+use ipfs_kit_core::command::{MemberOp, Op, Outcome};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::limits::HOST_LEN_BYTES_MAX;
 use ipfs_kit_core::member::{Liveness, Member, RaftStanding};
 use ipfs_kit_core::ops::{
-    self, Handles, MemberProgram, NodeInfo, NodeList, NodeRemoved, NodeRequest, Nothing,
-    ProgramList,
+    self, Handles, HostRequest, MemberProgram, NodeInfo, NodeList, NodeRemoved, NodeRequest,
+    Nothing, ProgramList,
 };
 use ipfs_kit_core::query;
+use ipfs_kit_core::records::{TableId, Write};
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 
@@ -170,6 +172,36 @@ impl Handles<ops::NodeRm, Caller> for Context {
                 removed(self, node).map(|it| NodeRemoved { warnings, ..it }).ok_or(failure)
             }
         }
+    }
+}
+
+impl Handles<ops::NodeRetire, Caller> for Context {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
+        let node = find_named(self, &request.node)?;
+        let member = self.linearizable(|state| state.members().get(&node).cloned()).await?;
+        let (member, before) = member.zip(node_info(self, node)).ok_or_else(|| gone(node))?;
+        if member.is_present() && !before.away {
+            return Err(failure(Code::Conflict, format!("{node} is up"))
+                .hint("stop it first, or use `node.leave`"));
+        }
+        self.submit_to_see(Op::Member(MemberOp::Retire(Box::new(member))), caller).await?;
+        Ok(node_info(self, node).unwrap_or(before))
+    }
+}
+
+impl Handles<ops::NodeHost, Caller> for Context {
+    async fn handle(&self, request: HostRequest, caller: Caller) -> Result<Nothing, Failure> {
+        if request.host.len() > HOST_LEN_BYTES_MAX {
+            return Err(failure(
+                Code::Usage,
+                format!("a host has at most {HOST_LEN_BYTES_MAX} bytes"),
+            ));
+        }
+        let value = Some(request.host).filter(|it| !it.is_empty()).map(Into::into);
+        let writes = vec![Write { key: caller.member.0.to_string(), value, expected: None }];
+        self.submit(Op::WriteRecords { table: TableId::HOSTS, writes }, caller)
+            .await
+            .map(|_| Nothing {})
     }
 }
 

@@ -91,6 +91,9 @@ pub fn plan_upsert(
     (now_ms, avoid): (u64, &PassedOver),
 ) -> Result<Upsert, Failure> {
     request.source = match state.level().has(Feature::TypedClaims) {
+        true if request.source == Source::Site && !state.level().has(Feature::Sites) => {
+            Source::Native
+        }
         true => request.source.or_native(&request.name, request.expires()),
         // Older members send none.
         false => Source::implied(&request.name, request.expires()),

@@ -11,8 +11,8 @@ use ipfs_kit_interface as api;
 use ipfs_kit_model::cache::figures::{CacheFigures, Held, PrefetchFigures, TierFigures};
 use ipfs_kit_model::member::Liveness;
 use ipfs_kit_model::metrics::{
-    ClusterMetrics, MailboxMetrics, NodeMetrics, PartMetrics, RaftMetrics, RiskMetrics,
-    StoreMetrics,
+    ClusterMetrics, MailboxMetrics, NodeMetrics, PartMetrics, RaftMetrics, RemoteMetrics,
+    RiskMetrics, StoreMetrics,
 };
 use ipfs_kit_model::ops::{self, Nothing};
 use prometheus_client::collector::Collector;
@@ -122,9 +122,21 @@ impl Collector for Node {
                 cluster.alerts.iter().map(|(kind, count)| ([("kind", kind.clone())], *count));
             page.gauges("alerts", "Active alerts that are not silenced, by kind", alerts)?;
         }
+        remotes(&mut page, &node.remotes)?;
         parts(&mut page, &node.parts)?;
         page.counter("dead_letters", "Messages accepted and never handled", node.dead_letters)
     }
+}
+
+fn remotes(page: &mut Page<'_>, remotes: &[RemoteMetrics]) -> fmt::Result {
+    // A remote's name has only letters, digits and `-`, so it needs no escaping.
+    let label = |remote: &RemoteMetrics| [("remote", remote.name.clone())];
+    let rows = remotes.iter().map(|it| (label(it), it.pending_pins));
+    page.gauges("remote_pending_pins", "Pins that wait for their copy on a remote", rows)?;
+    let rows = remotes.iter().filter_map(|it| Some((label(it), it.backup_age_ms? / 1000)));
+    page.gauges("remote_backup_age_seconds", "Time since the latest backup on a remote", rows)?;
+    let rows = remotes.iter().map(|it| (label(it), u64::from(it.backup_due)));
+    page.gauges("remote_backup_due", "Whether a scheduled backup has yet to be stored", rows)
 }
 
 fn at_risk(page: &mut Page<'_>, risks: &RiskMetrics) -> fmt::Result {

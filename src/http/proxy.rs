@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use axum::http::header::HOST;
 use axum::http::request::Parts;
+pub use ipnet::IpNet;
 
 /// The other end of a request's connection.
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,9 +27,9 @@ pub struct Client<'a> {
 }
 
 /// Believes the `X-Forwarded-*` headers of these proxies, and of whoever may use a unix socket.
-pub fn client_of<'a>(head: &'a Parts, proxies: &[IpAddr]) -> Client<'a> {
+pub fn client_of<'a>(head: &'a Parts, proxies: &[IpNet]) -> Client<'a> {
     let Remote { address, is_tls } = head.extensions.get().copied().unwrap_or_default();
-    let is_proxy = address.is_none_or(|address| proxies.contains(&address));
+    let is_proxy = address.is_none_or(|address| proxies.iter().any(|it| it.contains(&address)));
     // A proxy appends to what its client sent, so only the last item is its own.
     let forwarded = |name: &str| {
         let line = head.headers.get_all(name).iter().next_back().filter(|_| is_proxy)?;
@@ -45,3 +46,6 @@ pub fn client_of<'a>(head: &'a Parts, proxies: &[IpAddr]) -> Client<'a> {
         is_https: forwarded("x-forwarded-proto").map_or(is_tls, |scheme| scheme == "https"),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -15,7 +15,9 @@ pub mod kubo;
 pub mod options;
 mod source;
 
-pub use source::{RECOVERED, REPLACED_PREFIX, REPLACED_TTL_MS, REQUEST_PREFIX, Source};
+pub use source::{
+    RECOVERED, REPLACED_PREFIX, REPLACED_TTL_MS, REQUEST_PREFIX, SITE_PREFIX, Source,
+};
 
 /// A claim's id. A root's first claim may have id 0; all other ids are never reused.
 #[derive(
@@ -129,6 +131,11 @@ impl Claim {
     pub fn only(pin: &Pin, owner: Owner, id: ClaimId, constraint: Option<&Constraint>) -> Self {
         let claim = Self::anywhere(&pin.spec, owner, id, pin.created_ms);
         Self { constraint: constraint.cloned().unwrap_or_default(), ..claim }
+    }
+
+    /// Whether it keeps a published version of a site, and so goes only with that version.
+    pub fn keeps_site(&self) -> bool {
+        self.source == Source::Site && self.expires_ms.is_none()
     }
 
     /// Whether it keeps only the root block.

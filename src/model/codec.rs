@@ -34,6 +34,8 @@ pub enum Kind {
     Item = 9,
     /// What an operation asks or answers, on its way between members.
     Operation = 10,
+    /// A message to or from a seed.
+    Seed = 11,
 }
 
 impl Kind {
@@ -51,6 +53,7 @@ impl Kind {
             | Self::Response
             | Self::Gossip
             | Self::Join
+            | Self::Seed
             | Self::Record
             | Self::Item => 2..=2,
         }

@@ -108,13 +108,19 @@ pub enum Feature {
     PathRequests,
     /// Small writes are pushed to their holders, and committed with the receipts.
     Pushes,
+    /// Shared secrets admit members, and members can be retired.
+    Secrets,
+    /// Members name the hosts that they run on.
+    Hosts,
+    /// There are sites, whose IPNS keys the masters hold.
+    Sites,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(14);
+    pub const KNOWN: Self = Self(15);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -155,6 +161,7 @@ impl Level {
             | Feature::DiskAlerts
             | Feature::PathRequests
             | Feature::Pushes => 14,
+            Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
         };
         self.0 >= since
     }

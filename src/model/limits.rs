@@ -34,6 +34,12 @@ pub const RECORD_KEY_BYTES_MAX: usize = 2 * KIB;
 pub const RECORD_VALUE_BYTES_MAX: usize = 16 * KIB;
 /// One key-value table; below cluster version 14, all of them together.
 pub const RECORDS_BYTES_MAX: usize = 8 * MIB;
+/// The name of a member's host.
+pub const HOST_LEN_BYTES_MAX: usize = 253;
+/// Sites in a cluster; with all their versions they fit one response.
+pub const SITES_MAX: usize = 500;
+/// Versions that a site keeps.
+pub const SITE_VERSIONS_MAX: u16 = 50;
 /// The imported hashed rules of the denylist: two million.
 pub const DENY_HASHES_BYTES_MAX: usize = 80 * MIB;
 /// The parts of all denylist imports in progress.

@@ -35,6 +35,22 @@ pub struct NodeMetrics {
     pub parts: Vec<PartMetrics>,
     /// Messages accepted but never handled, over all past and present components.
     pub dead_letters: u64,
+    /// One for each remote, on the leader or a standalone node; otherwise empty.
+    #[serde(default)]
+    pub remotes: Vec<RemoteMetrics>,
+}
+
+/// The upload backlog and the backups of one remote.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RemoteMetrics {
+    /// The remote's name.
+    pub name: String,
+    /// Pins that ask for a copy, and have none yet.
+    pub pending_pins: u64,
+    /// Milliseconds since the latest backup; `None` before the first.
+    pub backup_age_ms: Option<u64>,
+    /// Whether a scheduled backup has yet to be stored. An unchanged state needs none, however old the latest is.
+    pub backup_due: bool,
 }
 
 /// Block store metrics.

@@ -58,6 +58,7 @@ mod route;
 mod schema;
 mod services;
 mod settings;
+mod sites;
 mod status;
 mod swarm;
 mod table;
@@ -111,8 +112,9 @@ pub use keys::{
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
-    Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, Receipt, TokenCreateRequest,
-    TokenCreated, TokenInfo, TokenList, TokenRequest, Unassigned, UnassignedRequest,
+    HostRequest, Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, Receipt,
+    TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest, Unassigned,
+    UnassignedRequest,
 };
 pub use moves::{AssignedJob, Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{
@@ -166,6 +168,10 @@ pub use services::{
 pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,
     ConfigValue, DEFAULT, RoleDecision, RoleHistory, RolePlan,
+};
+pub use sites::{
+    GatewayLocation, SiteInfo, SiteList, SitePublishRequest, SiteRequest, SiteRollbackRequest,
+    SiteVersion, pending_claim_name, site_claim_name,
 };
 pub use status::{ClusterStatus, NodeStatus};
 pub use swarm::{

@@ -27,12 +27,29 @@ use crate::tls;
 
 /// A wish to the driver. Each carries the place for its answer.
 pub(crate) enum Command {
-    SetRegistry { registry: Registry, done: oneshot::Sender<()> },
-    Connect { peer: PeerKey, done: oneshot::Sender<Result<(), ConnectError>> },
-    Probe { addr: NetAddr, expected: PeerKey, done: oneshot::Sender<Result<(), DialError>> },
+    SetRegistry {
+        registry: Registry,
+        done: oneshot::Sender<()>,
+    },
+    Connect {
+        peer: PeerKey,
+        done: oneshot::Sender<Result<(), ConnectError>>,
+    },
+    Probe {
+        addr: NetAddr,
+        expected: Option<PeerKey>,
+        done: oneshot::Sender<Result<PeerKey, DialError>>,
+    },
     Join(JoinWish),
-    Publish { topic: Topic, bytes: Bytes, done: oneshot::Sender<Result<(), PublishError>> },
-    GossipPeers { topic: Topic, done: oneshot::Sender<usize> },
+    Publish {
+        topic: Topic,
+        bytes: Bytes,
+        done: oneshot::Sender<Result<(), PublishError>>,
+    },
+    GossipPeers {
+        topic: Topic,
+        done: oneshot::Sender<usize>,
+    },
 }
 
 pub(crate) struct JoinWish {
@@ -128,6 +145,18 @@ impl NetHandle {
     /// # Errors
     /// [`DialError`] names the address and the cause.
     pub async fn probe(&self, addr: NetAddr, expected: PeerKey) -> Result<(), DialError> {
+        self.identify(addr, Some(expected)).await.map(drop)
+    }
+
+    /// Dials `addr`, and returns the key that answers there.
+    ///
+    /// # Errors
+    /// As for [`NetHandle::probe`].
+    pub async fn identify(
+        &self,
+        addr: NetAddr,
+        expected: Option<PeerKey>,
+    ) -> Result<PeerKey, DialError> {
         let limit = Duration::from_millis(self.shared.timing.connect_ms.saturating_mul(2));
         let probed = self.ask(|done| Command::Probe { addr, expected, done });
         timeout(limit, probed).await.map_err(|_| DialError::TimedOut)??

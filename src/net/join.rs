@@ -160,7 +160,9 @@ where
     }
     let head: [u8; REQUEST_HEAD_LEN] = frame::read_header(stream, server.limit).await?;
     let (cluster_id, len) = head.split_at(16);
-    if cluster_id != server.cluster_id.0.as_slice() {
+    // Zero on either end is a node that does not know its cluster yet.
+    let own = server.cluster_id.0.as_slice();
+    if cluster_id != own && ![cluster_id, own].contains(&[0; 16].as_slice()) {
         return plain(Status::ForeignCluster);
     }
     let len = u32::from_be_bytes(len.try_into().expect("20 - 16 bytes"));

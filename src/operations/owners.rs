@@ -91,7 +91,7 @@ unary! {
         IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify LeaderShow
         LeaderTransfer NodeClock NodeDisks NodeCordon NodeDrain NodeForecast NodeJoin NodeKnown NodeLeave NodeLs
         NodeMoving NodeProbe NodeReach NodeReceipt NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon
-        PinAdd PinAdopt
+        NodeHost NodeRetire PinAdd PinAdopt
         PinAssigned PinCheck PinClaims PinExplain PinFetching PinHurry PinKnown PinLs PinMeasure PinProgress
         PinPush PinRecover PinRm PinSet PinSizes
         PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
@@ -107,8 +107,9 @@ unary! {
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
     joining, direct: PinLocalLs PinLocalRm;
     monitor, direct: Actors ClusterOverview Metrics OverviewOfMaster OverviewReadings PinSummarize Status;
-    names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow;
-    names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm;
+    names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow SiteGateway SiteLs;
+    names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm
+        SiteKeyExport SiteKeyImport SitePublish SiteRm SiteRollback;
     remotes, direct: RemoteLocate RemoteLs RemoteOffer RemoteOrigins RemoteRange RemoteStatus
         ServiceAdd ServiceLs ServicePinAdd ServicePinLs ServicePinRm ServicePinShow ServiceRm;
     remotes, queued: PinArchive PinRestore RemoteAdd RemoteBackup RemoteCheck RemoteForget RemoteProbe

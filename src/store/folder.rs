@@ -17,6 +17,10 @@ const OLDEST_VERSION: u32 = 2;
 const VERSION_FILE: &str = "version";
 /// Says that all in the folder is of a node that is being made; the last step gives it the name above.
 pub const UNFINISHED_FILE: &str = "unfinished";
+/// Marks an orchestrator's volume, whose permissions are not the node's to choose.
+pub const VOLUME_FILE: &str = "volume";
+/// A new file system has this in its root.
+pub const LOST_AND_FOUND: &str = "lost+found";
 const LOCK_FILE: &str = "lock";
 const VERSION_PREFIX: &str = "ipfs-kit folder ";
 const MAX_VERSION_BYTES: u64 = 64;
@@ -177,7 +181,10 @@ fn lock(disk: &dyn Disk) -> Result<Box<dyn DiskLock>, FolderError> {
 }
 
 /// Refuses a folder in which no node may be made.
-fn check_free(disk: &dyn Disk) -> Result<(), FolderError> {
+///
+/// # Errors
+/// See [`FolderError`].
+pub fn check_free(disk: &dyn Disk) -> Result<(), FolderError> {
     // In this order, because another process may be about to finish a node.
     let found = disk.list("")?;
     if version_of(disk)?.is_some() {
@@ -187,8 +194,8 @@ fn check_free(disk: &dyn Disk) -> Result<(), FolderError> {
         return Ok(());
     }
     // What is left of an attempt that ended before it had its name.
-    let own = [LOCK_FILE.to_owned(), format!("{UNFINISHED_FILE}{TEMPORARY}")];
-    match found.into_iter().find(|entry| !own.contains(&entry.name)) {
+    let own = [LOCK_FILE, UNFINISHED_FILE, VOLUME_FILE, LOST_AND_FOUND];
+    match found.into_iter().find(|entry| !own.contains(&entry.name.trim_end_matches(TEMPORARY))) {
         Some(entry) => Err(FolderError::Foreign { found: entry.name }),
         None => Ok(()),
     }

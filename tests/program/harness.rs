@@ -241,8 +241,13 @@ pub struct Node {
 
 impl Node {
     fn spawn(folder: &Path, settings: &[(&str, &str)]) -> Self {
+        Self::spawn_with(folder, &[], settings)
+    }
+
+    /// Runs `up` with more flags, and does not wait.
+    pub fn spawn_with(folder: &Path, flags: &[&str], settings: &[(&str, &str)]) -> Self {
         let mut command = command(folder);
-        command.args(UP).envs(ANY_MACHINE).envs(settings.iter().copied());
+        command.args(UP).args(flags).envs(ANY_MACHINE).envs(settings.iter().copied());
         if let Some((_, kib)) = settings.iter().find(|(name, _)| *name == FILES_KIB_MAX) {
             // The shell becomes the node; a file that grows too large is an error and no signal.
             let limited = format!("trap '' XFSZ; ulimit -f {kib}; exec \"$0\" \"$@\"");

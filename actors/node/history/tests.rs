@@ -1,5 +1,6 @@
 //! Wherever a new history's beginning is interrupted, the node belongs to the old one or to the new one, whole.
 
+use ipfs_kit_core::cluster::bootstrap::Genesis;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::id::{ClusterId, Incarnation, TokenId};
@@ -28,7 +29,7 @@ fn spec() -> MemberSpec {
 fn founded(seed: u64) -> (SimDisk, Membership) {
     let sim = SimDisk::new(seed);
     let disk: Arc<dyn Disk> = Arc::new(sim.clone());
-    let found = membership::found(ClusterId([1; 16]), &spec(), Incarnation(1), 1_000);
+    let found = membership::found(&Genesis::single(ClusterId([1; 16]), &spec(), 1_000), spec().key);
     let (state, membership) = found.unwrap();
     let (log, checkpoints, _) = open_raft(&disk, identity_of(&KEY), membership.epoch).unwrap();
     consensus::found(&log, &checkpoints, &state, membership.node).unwrap();

@@ -33,3 +33,4 @@ mod small_writes;
 #[cfg(test)]
 mod standalone;
 mod tokens;
+mod unattended;

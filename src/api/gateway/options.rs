@@ -1,7 +1,6 @@
 //! How a gateway is set up.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +33,7 @@ pub struct Options {
     /// Origins whose scripts may read responses; `*` means all.
     pub origins: Vec<String>,
     /// Addresses whose `X-Forwarded-*` headers are believed.
-    pub proxies: Vec<IpAddr>,
+    pub proxies: Vec<ipfs_kit_http::proxy::IpNet>,
 }
 
 /// A setting that the gateway can't use.

@@ -6,8 +6,8 @@ use ipfs_kit_model::cache::figures::{
 use ipfs_kit_model::member::{Liveness, Role};
 use ipfs_kit_model::metrics::{
     ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, MemberCount, NodeMetrics,
-    PartMetrics, PinTally, RaftMetrics, RepairMetrics, RepairedByRepetition, RiskMetrics,
-    StoreMetrics,
+    PartMetrics, PinTally, RaftMetrics, RemoteMetrics, RepairMetrics, RepairedByRepetition,
+    RiskMetrics, StoreMetrics,
 };
 
 /// A master that leads; every figure is its own number.
@@ -19,6 +19,7 @@ pub fn a_master() -> NodeMetrics {
         live: true,
         ready: false,
         cache: a_cache(),
+        remotes: remotes(),
         store: StoreMetrics {
             blocks: 101,
             block_bytes: 102,
@@ -103,6 +104,16 @@ fn parts() -> Vec<PartMetrics> {
             }),
         },
     ]
+}
+
+fn remotes() -> Vec<RemoteMetrics> {
+    let remote = |name: &str, pending_pins, backup_age_ms, backup_due| RemoteMetrics {
+        name: name.into(),
+        pending_pins,
+        backup_age_ms,
+        backup_due,
+    };
+    vec![remote("offsite", 701, Some(702_000), false), remote("new", 703, None, true)]
 }
 
 fn a_cache() -> CacheFigures {

@@ -92,6 +92,20 @@ pub enum MemberCommand {
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: Option<String>,
     },
+    /// Remove a member that is down, once other members have its replicas; `uncordon` cancels it
+    Retire {
+        /// Number (n3), peer ID or name of the member
+        node: String,
+    },
+    /// Drain and demote the members that a StatefulSet is about to stop
+    Scale {
+        /// The part of their names before the ordinal, and how many stay, such as `ipfs-worker- 3`; can be repeated
+        #[arg(required = true, num_args = 2.., value_names = ["PREFIX", "COUNT"])]
+        sets: Vec<String>,
+        /// Instead, wait until they are down, retire them, and wait for their removal
+        #[arg(long)]
+        remove: bool,
+    },
     /// Remove a lost member permanently, without waiting for it
     Rm {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
@@ -176,6 +190,9 @@ pub enum ClusterCommand {
         #[arg(long, value_name = "TOKEN")]
         join: Option<String>,
     },
+    /// Create the shared secrets for up --init
+    #[command(subcommand)]
+    Secret(SecretCommand),
     /// Manage join tokens
     #[command(subcommand)]
     Token(TokenCommand),
@@ -226,5 +243,16 @@ pub enum TokenCommand {
     Revoke {
         /// ID of the token, as shown by `cluster token ls`
         id: TokenId,
+    },
+}
+
+/// `cluster secret …`
+#[derive(Debug, Subcommand)]
+pub enum SecretCommand {
+    /// Write a random secret to each file that does not exist yet
+    Create {
+        /// Files, which only their owner can read
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<std::path::PathBuf>,
     },
 }

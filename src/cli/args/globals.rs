@@ -24,10 +24,19 @@ pub struct Globals {
     /// Configuration file [default: config.yaml in the data directory]
     #[arg(long, global = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Address of the node's API: host:port or unix:PATH [env: IPFS_KIT_API, for commands that talk to a node]
+    /// Address of the node's API: https://HOST[:PORT], host:port or unix:PATH [env: IPFS_KIT_API, for commands that talk to a node]
     /// [default: api.sock in the data directory, or the address in api.addr there]
     #[arg(long, global = true, value_name = "ADDRESS")]
     pub api: Option<String>,
+    /// Saved cluster to talk to, or local [env: IPFS_KIT_CONTEXT] [default: the one that `context use` selected]
+    #[arg(long, global = true, value_name = "NAME")]
+    pub context: Option<String>,
+    /// Whether the context was `local`, which leaves `context` empty.
+    #[arg(skip)]
+    pub is_local: bool,
+    /// PEM file with a CA to trust for HTTPS, in addition to the system's
+    #[arg(long, global = true, value_name = "FILE", env = "IPFS_KIT_CA_FILE")]
+    pub ca_file: Option<PathBuf>,
     /// File with a named token, or with the API token for addresses of the form host:port [default: api.token in the data directory]
     #[arg(long, global = true, value_name = "FILE", env = "IPFS_KIT_TOKEN_FILE")]
     pub token_file: Option<PathBuf>,
@@ -46,6 +55,11 @@ pub struct Globals {
 }
 
 impl Globals {
+    /// Whether the node is selected by an address or a context, and not by its data directory.
+    pub fn is_remote(&self) -> bool {
+        self.api.is_some() || self.context.is_some()
+    }
+
     /// How much to say on standard error.
     pub fn verbosity(&self) -> Verbosity {
         match (self.quiet, self.verbose) {
@@ -61,7 +75,10 @@ impl Globals {
             let value = folder.to_string_lossy().into_owned();
             flags.push(Flag { path: "folder", name: "--folder", value });
         }
-        Sources::of_process(flags, self.config.clone())
+        Sources {
+            memory_bytes: ipfs_kit_adapters::machine::memory_limit(),
+            ..Sources::of_process(flags, self.config.clone())
+        }
     }
 
     /// `--api` as a setting, for the commands that run a node rather than talk to one.

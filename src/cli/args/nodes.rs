@@ -73,6 +73,9 @@ pub struct UpArgs {
     /// Run a small temporary cluster instead of the node
     #[arg(long)]
     pub dev: bool,
+    /// Create the node if the data directory is empty; it joins or founds a cluster through cluster.seeds
+    #[arg(long, conflicts_with = "dev")]
+    pub init: bool,
     /// Role for the first start, if init did not set one; fails if the node already has another role
     #[arg(long)]
     pub role: Option<Role>,

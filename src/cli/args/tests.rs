@@ -137,6 +137,9 @@ fn mentions(text: &str) -> Vec<String> {
         _ => part.trim_start(),
     });
     let text: String = joined.collect();
+    // For these programs it is the name of a release, a chart or an image.
+    let is_ours = |line: &&str| !["helm ", "docker build "].iter().any(|it| line.starts_with(it));
+    let text: String = text.split_inclusive('\n').filter(is_ours).collect();
     let ends = ['"', '`', '\n', '(', ')', ',', ';', ':', '|', '<', '>', '#', '…', '\'', '\\'];
     // A table's cell may end with the bare name.
     let mentions = text.split("ipfs-kit ").skip(1).filter(|rest| !rest.starts_with('|'));
@@ -229,4 +232,15 @@ fn the_command_of_every_streamed_operation_exists() {
     }
     assert!(wrong("block.get").is_some() && wrong("pin add --nowhere").is_some());
     assert!(wrong("pin").is_some() && wrong("pin nowhere").is_some());
+}
+
+#[test]
+fn help_lists_each_command_in_one_group() {
+    let mut command = super::for_help();
+    let mut grouped = Vec::from_iter(super::groups::GROUPS.iter().flat_map(|it| it.1.split(' ')));
+    let mut all = Vec::from_iter(command.get_subcommands().map(|it| it.get_name().to_owned()));
+    grouped.sort_unstable();
+    all.sort();
+    assert_eq!(grouped, all);
+    assert!(command.render_help().to_string().contains("\nPublish:\n  publish "));
 }

@@ -83,7 +83,7 @@ impl Client {
     /// fails too and says so.
     async fn handing(&self) -> Option<Handing> {
         // What another machine answers names no socket of this one.
-        if !self.address.leads_here() {
+        if !self.is_local {
             return None;
         }
         let answer = self.send(Asking::new(Method::POST, "/handover")).await.ok()?;
@@ -95,8 +95,8 @@ impl Client {
 
     async fn take_up(&self, offer: &HandoverOffer) -> io::Result<UnixStream> {
         // Its owner is who runs the node. Without a folder here, that is not known.
-        let folder = std::fs::metadata(&self.folder);
-        handover::take_up(offer, folder.ok().map(|folder| folder.uid())).await
+        let folder = self.folder.as_ref().and_then(|it| std::fs::metadata(it).ok());
+        handover::take_up(offer, folder.map(|folder| folder.uid())).await
     }
 }
 

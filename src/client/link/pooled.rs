@@ -5,7 +5,7 @@
 //! the node's exit. The request would then fail as if it might have had an effect.
 
 use std::io::{self, IoSlice};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -18,28 +18,47 @@ use crate::connection::Connection;
 #[cfg(test)]
 mod tests;
 
+/// A connection with or without TLS.
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {
+    fn socket(&self) -> BorrowedFd<'_>;
+}
+
+impl Stream for Connection {
+    fn socket(&self) -> BorrowedFd<'_> {
+        match self {
+            Self::Tcp(stream) => stream.as_fd(),
+            Self::Unix(stream) => stream.as_fd(),
+        }
+    }
+}
+
+impl Stream for tokio_rustls::client::TlsStream<tokio::net::TcpStream> {
+    fn socket(&self) -> BorrowedFd<'_> {
+        self.get_ref().0.as_fd()
+    }
+}
+
 /// See the module.
 pub(super) struct Pooled {
-    connection: Connection,
+    connection: Box<dyn Stream>,
     /// Whether bytes were read since the last write, so that the next write may begin a request.
     is_answered: bool,
 }
 
 impl Pooled {
-    pub(super) fn new(connection: Connection) -> Self {
-        Self { connection, is_answered: false }
+    pub(super) fn new(connection: impl Stream) -> Self {
+        Self { connection: Box::new(connection), is_answered: false }
     }
 
     /// Asks the kernel.
     fn is_closed(&self) -> bool {
-        let socket = match &self.connection {
-            Connection::Tcp(stream) => stream.as_fd(),
-            Connection::Unix(stream) => stream.as_fd(),
-        };
-        matches!(recv(socket, &mut [0; 1], RecvFlags::PEEK | RecvFlags::DONTWAIT), Ok((_, 0)))
+        matches!(
+            recv(self.connection.socket(), &mut [0; 1], RecvFlags::PEEK | RecvFlags::DONTWAIT),
+            Ok((_, 0))
+        )
     }
 
-    fn writer(self: Pin<&mut Self>) -> Pin<&mut Connection> {
+    fn writer(self: Pin<&mut Self>) -> Pin<&mut Box<dyn Stream>> {
         let this = self.get_mut();
         this.is_answered = false;
         Pin::new(&mut this.connection)

@@ -1,9 +1,11 @@
 //! Files as operators write them keep everything that they had.
 
+use serde_json::json;
+
 use super::*;
 
 fn edited(text: &str) -> Option<String> {
-    with_setting(text, "api", "listen", &json!("127.0.0.1:1"))
+    with_setting(text, "api.listen", Some(&json!("127.0.0.1:1")))
 }
 
 #[test]
@@ -32,7 +34,7 @@ fn a_setting_is_added_and_the_rest_stays() {
 #[test]
 fn the_items_of_a_list_keep_their_comments() {
     let after =
-        with_setting("s:\n  n: # all\n  - a # one\n  - b # two\n", "s", "n", &json!(["c", "b"]));
+        with_setting("s:\n  n: # all\n  - a # one\n  - b # two\n", "s.n", Some(&json!(["c", "b"])));
     assert_eq!(after.unwrap(), "s:\n  n: # all\n    - \"c\"\n    - \"b\" # two\n");
 }
 

@@ -17,6 +17,18 @@ pub(super) const LISTENERS: &[Key] = &[
         "Group whose members get the same access through api.sock as the node's own user.",
     ),
     key(
+        "api.token_file",
+        Form::File,
+        "",
+        "File whose token replaces api.token at each start, so that several nodes can share one.",
+    ),
+    key(
+        "api.metrics_token_file",
+        Form::File,
+        "",
+        "File whose token replaces metrics.token at each start.",
+    ),
+    key(
         "api.expose",
         Form::Switch,
         "false",
@@ -60,6 +72,12 @@ pub(super) const LISTENERS: &[Key] = &[
         "Address of the read-only HTTP gateway, such as 127.0.0.1:8080; empty means off. It has no authentication.",
     ),
     key(
+        "gateway.url",
+        Form::Gateways,
+        "",
+        "Public URL of the cluster's gateway, which publish prints; of several, the first; empty means this node's gateway.",
+    ),
+    key(
         "gateway.domains",
         Form::Texts("host names"),
         "localhost",
@@ -97,7 +115,7 @@ pub(super) const LISTENERS: &[Key] = &[
     ),
     key(
         "gateway.proxies",
-        Form::Texts("IP addresses"),
+        Form::Texts("IP addresses or CIDR ranges"),
         "127.0.0.1,::1",
         "Reverse proxies whose X-Forwarded-For, -Host and -Proto headers the gateway believes.",
     ),

@@ -205,3 +205,17 @@ fn text_that_is_no_utf8_is_refused_rather_than_guessed() {
         assert!(load(&sources).unwrap_err().to_string().contains("not valid UTF-8"), "{name}");
     }
 }
+
+#[test]
+fn defaults_follow_the_memory_limit() {
+    let folder = tempfile::tempdir().unwrap();
+    for (limit_mib, expected_mib) in [(256, [32, 8, 32]), (65_536, [256, 32, 512])] {
+        let it = load(&Sources { memory_bytes: Some(limit_mib << 20), ..bare(folder.path()) })
+            .unwrap()
+            .settings;
+        assert_eq!(
+            [it.cache.max_bytes, it.cache.prefetch_bytes, it.index.memory_bytes].map(|it| it >> 20),
+            expected_mib
+        );
+    }
+}

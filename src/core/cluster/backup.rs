@@ -1,7 +1,7 @@
 //! A backup: the replicated state in a file, for the day on which no master is left.
 //!
 //! A line with the format's version, the state as checkpoints have it, and a hash of both. What would be of use to
-//! nobody, or to a thief only, is not in it: join tokens, and the memory of requests. Blocks are not in it either.
+//! nobody, or to a thief only, is not in it: join tokens, the keys of sites, and the memory of requests. Nor are blocks.
 
 use serde::Serialize;
 

@@ -30,6 +30,8 @@ impl Op {
             Self::SetLiveness { node, liveness } => format!("{node} is {liveness}"),
             Self::SetRole { node, role } => format!("{node} becomes a {role}"),
             Self::SetRaft { node, standing } => format!("{node} in raft: {standing:?}"),
+            Self::Member(op) => op.to_string(),
+            Self::Site(change) => format!("change the site {}", change.name),
             Self::Remove { node } => format!("remove {node}"),
             Self::Pin { spec, holders } => format!("pin {}{}", spec.cid, on(holders)),
             Self::PinMany { pins } => format!("pin {} roots", pins.len()),

@@ -1,7 +1,7 @@
 //! The members with the bytes that they hold and should hold, and the rules for moving one replica between them.
 //!
-//! Every move improves, in this order of priority: the number of replicas on workers, the number of distinct zones, or
-//! the sum of `load² / share`. None worsens anything of a higher priority, so moves cannot form a cycle.
+//! Every move improves, in this order of priority: the number of replicas on workers, the number of distinct zones, of
+//! hosts, or the sum of `load² / share`. None worsens anything of a higher priority, so moves cannot form a cycle.
 
 use std::collections::BTreeMap;
 
@@ -47,6 +47,8 @@ pub(super) struct Holder {
     standing: Standing,
     /// Equal for the members of one zone.
     domain: usize,
+    /// Equal for the members on one host.
+    host: usize,
     weight: f64,
     pub(super) load: u64,
     /// `None` unless it is open.
@@ -126,17 +128,16 @@ impl Pool {
     pub(super) fn new(state: &ClusterState, free: &BTreeMap<NodeId, u64>) -> Self {
         let fleet = Fleet::of(state);
         let has_workers = state.members().keys().any(|node| fleet.is_first_choice(*node));
-        let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
+        let (mut zones, mut hosts) = (BTreeMap::new(), BTreeMap::new());
         let mut holders = BTreeMap::new();
         let mut domains: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
         for (at, member) in state.members().values().enumerate() {
             if member.liveness != Liveness::Alive || !member.may_hold() {
                 continue;
             }
-            let domain = match member.spec.zone.as_str() {
-                "" => at,
-                zone => *zones.entry(zone).or_insert(at),
-            };
+            let [zone, host] = fleet.domains(member);
+            let (domain, host) =
+                (*zones.entry(zone).or_insert(at), *hosts.entry(host).or_insert(at));
             let standing = if member.cordon().is_some() {
                 Standing::Cordoned
             } else if has_workers && fleet.is_reserve(member.id) {
@@ -147,7 +148,7 @@ impl Pool {
             };
             let weight = f64::from(member.spec.weight.max(1));
             let free = free.get(&member.id).copied().unwrap_or(u64::MAX);
-            let holder = Holder { standing, domain, weight, load: 0, share: None, free };
+            let holder = Holder { standing, domain, host, weight, load: 0, share: None, free };
             holders.insert(member.id, holder);
         }
         Self { holders, domains, limits: Limits::default() }
@@ -243,18 +244,24 @@ impl Pool {
             is_open(one).cmp(&is_open(other)).then(by_fullness)
         });
         holders.iter().find_map(|(from, source)| {
-            let is_taken = |domain: usize| {
-                holders.iter().any(|(node, other)| node != from && other.domain == domain)
+            // Whether another replica is in a member's zone, and whether one is on its host.
+            let shares = |it: &Holder| {
+                let others =
+                    || holders.iter().filter(|(node, _)| node != from).map(|(_, other)| other);
+                [
+                    others().any(|other| other.domain == it.domain),
+                    others().any(|other| other.host == it.host),
+                ]
             };
-            let is_duplicate = is_taken(source.domain);
+            let is_duplicate = shares(source).contains(&true);
             let reason = reason_to_leave(source, is_duplicate, item.size, pass)?;
             let fits = |(to, target): &(&NodeId, &Holder)| {
                 let improves = || match reason {
                     MoveReason::Master => true,
-                    MoveReason::Zone => !is_taken(target.domain),
+                    MoveReason::Zone => shares(target) < shares(source),
                     MoveReason::Balance => {
                         evens_out(source, target, item.size, pass)
-                            && (is_duplicate || !is_taken(target.domain))
+                            && shares(target) <= shares(source)
                     }
                 };
                 is_open(target)
@@ -265,7 +272,7 @@ impl Pool {
             };
             let (to, target) =
                 self.holders.iter().filter(fits).min_by(|(_, one), (_, other)| {
-                    let by_zone = is_taken(one.domain).cmp(&is_taken(other.domain));
+                    let by_zone = shares(one).cmp(&shares(other));
                     by_zone.then(one.fullness(pass).total_cmp(&other.fullness(pass)))
                 })?;
             let is_urgent = reason != MoveReason::Balance || are_apart(source, target, TRIGGER);

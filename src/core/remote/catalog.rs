@@ -308,6 +308,11 @@ impl Catalog {
         self.used.keys().filter(is_damaged).count()
     }
 
+    /// The number of pins that ask for a copy, and have none yet.
+    pub fn pending_pins(&self) -> u64 {
+        self.pending.len() as u64
+    }
+
     /// Its counts, without what only the leader's driver knows.
     pub fn usage(&self) -> RemoteUsage {
         let is_damaged = |root: &&Cid| self.state_of(root) == RemoteCopyState::Damaged;
@@ -319,7 +324,7 @@ impl Catalog {
         RemoteUsage {
             remote: self.remote.clone(),
             stored_pins: (self.copies.len() - damaged_pins) as u64,
-            pending_pins: self.pending.len() as u64,
+            pending_pins: self.pending_pins(),
             damaged_pins: damaged_pins as u64,
             packs: self.packs.len() as u64,
             bytes: self.packs.values().map(|pack| pack.files.bytes).sum(),

@@ -268,6 +268,25 @@ fn a_pack_that_the_latest_backup_uses_waits_for_the_next() {
 }
 
 #[test]
+fn metrics_have_the_backlog_and_an_old_backup_is_due_only_after_a_change() {
+    let mut world = world();
+    let every_ms = remote("a").policy.backup_every_ms.unwrap();
+    let (at_ms, fingerprint) = (world.state.clock_ms(), world.state.fingerprint());
+    let after = |world: &World, ms: u64| {
+        let it = upkeep::metrics(catalog(world), world.state.fingerprint(), at_ms + ms);
+        (it.pending_pins, it.backup_age_ms, it.backup_due)
+    };
+    assert_eq!(after(&world, 0), (0, None, true));
+    step(&mut world, CatalogStep::BackUp(LatestBackup { at_ms, fingerprint }));
+    assert_eq!(after(&world, every_ms), (0, Some(every_ms), false));
+    pin(&mut world, 1);
+    assert_eq!(after(&world, 1), (1, Some(1), false));
+    upload(&mut world, 1);
+    store(&mut world, 1, 1, PACK_BYTES);
+    assert_eq!(after(&world, every_ms), (0, Some(every_ms), true));
+}
+
+#[test]
 fn a_pack_is_rewritten_when_less_than_half_is_used() {
     let mut world = world();
     upload(&mut world, 1);

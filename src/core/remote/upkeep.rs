@@ -3,6 +3,7 @@
 use super::RemotePolicy;
 use super::catalog::{Catalog, LatestBackup, Pack, PackState, PinCopy};
 use super::objects::PackId;
+use crate::metrics::RemoteMetrics;
 
 /// Backups that are kept on a remote.
 pub const BACKUPS_KEPT: usize = 7;
@@ -68,15 +69,29 @@ pub fn sparse(catalog: &Catalog, now_ms: u64) -> impl Iterator<Item = PackId> {
     })
 }
 
-/// Whether a backup has to be stored now: it is time and the state has changed, or a deletion waits for it.
-pub fn needs_backup(catalog: &Catalog, fingerprint: u64, now_ms: u64) -> bool {
+/// Whether the schedule asks for a backup: there is none, or it is time and the state has changed.
+fn is_backup_due(catalog: &Catalog, fingerprint: u64, now_ms: u64) -> bool {
     let Some(every_ms) = catalog.remote().policy.backup_every_ms else { return false };
+    catalog.backup().is_none_or(|latest| {
+        latest.at_ms.saturating_add(every_ms) <= now_ms && latest.fingerprint != fingerprint
+    })
+}
+
+/// Whether a backup has to be stored now: it is due, or a deletion waits for it.
+pub fn needs_backup(catalog: &Catalog, fingerprint: u64, now_ms: u64) -> bool {
     let is_waiting =
         |(id, pack)| catalog.is_expired(id, pack, now_ms) && is_in_backup(catalog, pack);
     !catalog.needs_reconcile()
-        && catalog.backup().is_none_or(|latest| {
-            let is_old = latest.at_ms.saturating_add(every_ms) <= now_ms;
-            (is_old && latest.fingerprint != fingerprint)
-                || catalog.packs().iter().map(|(id, pack)| (*id, pack)).any(is_waiting)
-        })
+        && (is_backup_due(catalog, fingerprint, now_ms)
+            || catalog.packs().iter().map(|(id, pack)| (*id, pack)).any(is_waiting))
+}
+
+/// Reads only counters. A backup counts as due also while a restored cluster has paused its backups.
+pub fn metrics(catalog: &Catalog, fingerprint: u64, now_ms: u64) -> RemoteMetrics {
+    RemoteMetrics {
+        name: catalog.remote().name.clone(),
+        pending_pins: catalog.pending_pins(),
+        backup_age_ms: catalog.backup().map(|latest| now_ms.saturating_sub(latest.at_ms)),
+        backup_due: is_backup_due(catalog, fingerprint, now_ms),
+    }
 }

@@ -82,6 +82,9 @@ pub fn leave_blocker(
     answer: Option<Unassigned>,
 ) -> Option<LeaveBlocker> {
     let Some(Unassigned { has_own_content, leased, has_more, has_replicas }) = answer else {
+        if state.is_retired(node) && state.members().get(&node).is_some_and(|it| !it.is_present()) {
+            return None;
+        }
         // Earlier releases cannot answer.
         return state.level().has(Feature::ConfirmedLeave).then_some(LeaveBlocker::NoAnswer);
     };

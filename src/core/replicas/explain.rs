@@ -109,8 +109,8 @@ fn of_former(state: &ClusterState, node: NodeId) -> Reason {
     (PlacementReason::Removed, "was removed; its replica is gone".to_owned())
 }
 
-fn share_zone(one: &Member, other: &Member) -> bool {
-    one.id != other.id && !one.spec.zone.is_empty() && one.spec.zone == other.spec.zone
+fn same_place(member: &Member) -> &'static str {
+    if member.spec.zone.is_empty() { "on the same host" } else { "in the same zone" }
 }
 
 fn rejected(why: Rejection) -> Reason {
@@ -139,8 +139,13 @@ impl Context<'_> {
         self.places.iter().any(|place| place.constraint.admits(member))
     }
 
+    /// Members without a zone have their host for one.
+    fn share_zone(&self, one: &Member, other: &Member) -> bool {
+        one.id != other.id && self.fleet.domains(one)[0] == self.fleet.domains(other)[0]
+    }
+
     fn zone_neighbour(&self, member: &Member) -> Option<NodeId> {
-        self.holders.iter().find(|other| share_zone(member, other)).map(|other| other.id)
+        self.holders.iter().find(|other| self.share_zone(member, other)).map(|other| other.id)
     }
 
     /// The members that repair would choose for what a constraint lacks.
@@ -175,15 +180,16 @@ impl Context<'_> {
             return Some((PlacementReason::Master, detail.to_owned()));
         }
         // Zones decide nothing for a single replica, or once replicas have to share one.
-        let is_shared = rivals.iter().any(|one| rivals.iter().any(|other| share_zone(one, other)));
+        let is_shared =
+            rivals.iter().any(|one| rivals.iter().any(|other| self.share_zone(one, other)));
         if rivals.len() < 2 || is_shared {
             return None;
         }
         let mut holders = rivals.iter().filter(|other| self.pin.replicas.contains_key(&other.id));
-        let other = holders.find(|other| share_zone(member, other))?.id;
+        let other = holders.find(|other| self.share_zone(member, other))?.id;
         Some((
             PlacementReason::Zone,
-            format!("is in the same zone as {other}, which has a replica"),
+            format!("is {} as {other}, which has a replica", same_place(member)),
         ))
     }
 
@@ -229,7 +235,7 @@ impl Context<'_> {
         } else if self.fleet.is_reserve(member.id) {
             " in place of a worker".to_owned()
         } else if let Some(other) = self.zone_neighbour(member) {
-            format!(", in the same zone as {other}")
+            format!(", {} as {other}", same_place(member))
         } else {
             String::new()
         };

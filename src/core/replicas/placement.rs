@@ -137,20 +137,12 @@ impl Tier {
     }
 }
 
-/// A failure domain: copies in one zone die together.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Domain<'a> {
+/// A failure domain: copies in one of them die together.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Domain<'a> {
     Zone(&'a str),
+    Host(&'a [u8]),
     Own(NodeId),
-}
-
-impl<'a> Domain<'a> {
-    fn of(member: &'a Member) -> Self {
-        match member.spec.zone.as_str() {
-            "" => Self::Own(member.id),
-            zone => Self::Zone(zone),
-        }
-    }
 }
 
 #[derive(Clone, Copy, Default)]
@@ -181,6 +173,7 @@ pub struct Fleet<'a> {
     /// What each of them is believed to weigh.
     weights: BTreeMap<NodeId, u64>,
     totals: BTreeMap<Tier, Total>,
+    hosts: BTreeMap<NodeId, &'a [u8]>,
     /// The rules of [`Fleet::choose`], in the order in which they are tried.
     rules: &'static [(ZoneRule, LoadRule)],
 }
@@ -201,15 +194,19 @@ enum LoadRule {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ZoneRule {
     Distinct,
+    DistinctHosts,
     Any,
 }
 
 /// The order in which rules are given up: balance before zone spread, because an uneven fleet is slower
 /// and two copies in one rack are lost.
-const RELAXATIONS: [(ZoneRule, LoadRule); 6] = [
+const RELAXATIONS: [(ZoneRule, LoadRule); 9] = [
     (ZoneRule::Distinct, LoadRule::UnderCap),
     (ZoneRule::Distinct, LoadRule::Fits),
     (ZoneRule::Distinct, LoadRule::Any),
+    (ZoneRule::DistinctHosts, LoadRule::UnderCap),
+    (ZoneRule::DistinctHosts, LoadRule::Fits),
+    (ZoneRule::DistinctHosts, LoadRule::Any),
     (ZoneRule::Any, LoadRule::UnderCap),
     (ZoneRule::Any, LoadRule::Fits),
     (ZoneRule::Any, LoadRule::Any),
@@ -238,14 +235,14 @@ impl<'a> Fleet<'a> {
             let pending = spaces.get(&node).map_or(0, |space| space.pending_bytes);
             state.holding_count(node) as u64 + complete.saturating_add(pending) / LOAD_UNIT_BYTES
         });
-        Self { spaces, ..fleet }
+        Self { spaces, hosts: state.hosts(), ..fleet }
     }
 
     /// A fleet from members and the [`load`] of each.
     pub fn new(members: &'a BTreeMap<NodeId, Member>, load: impl Fn(NodeId) -> u64) -> Self {
-        let (loads, weights, totals) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (loads, spaces, weights, totals, hosts) = Default::default();
         let mut fleet =
-            Self { members, loads, spaces: BTreeMap::new(), weights, totals, rules: &RELAXATIONS };
+            Self { members, loads, spaces, weights, totals, hosts, rules: &RELAXATIONS };
         let may_get_more = members.values().filter(|member| refusal(member).is_none());
         for member in may_get_more.clone() {
             fleet.loads.insert(member.id, load(member.id));
@@ -269,6 +266,12 @@ impl<'a> Fleet<'a> {
         self.rules = &[(ZoneRule::Any, LoadRule::UnderCap), (ZoneRule::Any, LoadRule::Any)];
     }
 
+    /// A member's zone and its host. Without a zone, the host stands for both.
+    pub(crate) fn domains(&self, member: &'a Member) -> [Domain<'a>; 2] {
+        let host = self.hosts.get(&member.id).map_or(Domain::Own(member.id), |it| Domain::Host(it));
+        [if member.spec.zone.is_empty() { host } else { Domain::Zone(&member.spec.zone) }, host]
+    }
+
     fn weight(&self, member: &Member) -> u64 {
         self.weights.get(&member.id).copied().unwrap_or_else(|| declared_weight(member))
     }
@@ -287,14 +290,14 @@ impl<'a> Fleet<'a> {
     }
 
     /// Finds new holders. Rules are given up in a stated order rather than failing: first the load cap,
-    /// then free space, then distinct zones; lost, leaving and unwilling members never.
+    /// then free space, then distinct zones and hosts; lost, leaving and unwilling members never.
     pub fn choose(&self, wish: &Wish<'_>) -> Choice {
         let mut ranked = Vec::new();
         let mut rejected = Vec::new();
         let mut domains = BTreeSet::new();
         for member in self.members.values() {
             if wish.beside.contains(&member.id) {
-                domains.insert(Domain::of(member));
+                domains.extend(self.domains(member));
             } else if !wish.constraint.admits(member) {
                 rejected.push((member.id, Rejection::Elsewhere));
             } else if let Some(why) = refusal(member) {
@@ -336,11 +339,13 @@ impl<'a> Fleet<'a> {
         copies: usize,
         beside: &BTreeSet<NodeId>,
     ) -> BTreeSet<NodeId> {
-        let domains = beside.iter().filter_map(|node| self.members.get(node)).map(Domain::of);
+        let domains =
+            beside.iter().filter_map(|node| self.members.get(node)).flat_map(|it| self.domains(it));
         let members = holders.iter().filter_map(|node| self.members.get(node));
         let mut ranked: Vec<_> = members.map(|member| self.rank(cid, member)).collect();
         sort(&mut ranked);
-        let rules = [(ZoneRule::Distinct, LoadRule::Any), (ZoneRule::Any, LoadRule::Any)];
+        let rules = [ZoneRule::Distinct, ZoneRule::DistinctHosts, ZoneRule::Any]
+            .map(|it| (it, LoadRule::Any));
         self.pick(&ranked, domains.collect(), copies, 0, &rules).into_iter().collect()
     }
 
@@ -379,13 +384,18 @@ impl<'a> Fleet<'a> {
                         return chosen;
                     }
                     let member = candidate.member;
-                    let domain = Domain::of(member);
+                    let [zone, host] = self.domains(member);
+                    let is_apart = match zones {
+                        ZoneRule::Distinct => !domains.contains(&zone),
+                        ZoneRule::DistinctHosts => !domains.contains(&host),
+                        ZoneRule::Any => true,
+                    };
                     if !chosen.contains(&member.id)
-                        && (*zones == ZoneRule::Any || !domains.contains(&domain))
+                        && is_apart
                         && self.passes(*load, member, size_bytes)
                     {
                         chosen.push(member.id);
-                        domains.insert(domain);
+                        domains.extend([zone, host]);
                     }
                 }
             }

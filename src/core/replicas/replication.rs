@@ -113,6 +113,11 @@ fn only_source(pin: &Pin) -> Option<NodeId> {
     pin.spec.origin.filter(|_| pin.spec.replicas_max > 0 && pin.pinned_on().next().is_none())
 }
 
+fn is_leaving(state: &ClusterState, node: NodeId) -> bool {
+    state.is_retired(node)
+        || state.members().get(&node).is_some_and(|it| it.liveness == Liveness::Draining)
+}
+
 impl Planner {
     /// A planner of a node that does not lead yet.
     pub fn new(config: Config) -> Self {
@@ -214,13 +219,13 @@ impl Planner {
         self.leads = true;
         self.rescan_at_ms = now_ms.saturating_add(self.config.rescan_ms);
         self.look_at_all();
-        let leaving = |node: &NodeId| state.members()[node].liveness == Liveness::Draining;
+        let leaving = |node: &NodeId| is_leaving(state, *node);
         self.leaving = state.members().keys().copied().filter(leaving).collect();
     }
 
     fn note_member(&mut self, node: NodeId, state: &ClusterState) {
         let member = state.members().get(&node);
-        if member.is_some_and(|member| member.liveness == Liveness::Draining) {
+        if is_leaving(state, node) {
             if self.leaving.insert(node) {
                 // No index says what was added through it.
                 self.look_at_all();
@@ -519,7 +524,7 @@ impl Planner {
                 || self.sources.contains_key(node);
             if voteless && !is_needed && !self.removing.contains_key(node) {
                 self.removing.insert(*node, deadline_ms);
-                out.push(Effect::Propose(Op::Remove { node: *node }));
+                out.push(Effect::Propose(state.removal_of(*node)));
             }
         }
     }

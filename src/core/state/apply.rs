@@ -2,7 +2,7 @@
 
 use super::judge::check_pin;
 use super::window::Recall;
-use crate::records::{deny, offers};
+use crate::records::{TableId, deny, offers};
 use std::collections::BTreeSet;
 
 use super::{Applied, ClusterState, Shared, TokenRecord, Window};
@@ -89,14 +89,16 @@ impl ClusterState {
             Op::RevokeToken { token } => self.revoke_token(*token),
             Op::Join { token, spec, .. } => self.join(*token, spec, out),
             Op::Register { node, spec } => self.register(*node, spec, out),
-            Op::SetLiveness { node, liveness } => self.set_liveness(*node, *liveness, out),
+            Op::SetLiveness { node, liveness } => {
+                self.set_liveness(*node, *liveness, out).and_then(|_| self.reinstate_returned(out))
+            }
             Op::SetRole { node, role } => {
                 self.edit_member(*node, out, |member| member.spec.role = *role)
             }
             Op::SetRaft { node, standing: raft } => {
                 self.edit_member(*node, out, |member| member.raft = *raft)
             }
-            Op::Remove { node } => self.remove_member(*node, out),
+            Op::Remove { node } => self.expel(*node, out),
             Op::Pin { spec, holders } => self.pin(spec, holders, out),
             Op::Unpin { cid } => {
                 // All there is, before there were others' claims.
@@ -116,9 +118,9 @@ impl ClusterState {
                 self.done()
             }
             Op::Adopt { node } => self.adopt(*node, out),
-            Op::Cordon { node, cordon } => self.edit_member(*node, out, |member| {
-                member.spec.hold = member.spec.hold.with_cordon(*cordon);
-            }),
+            Op::Cordon { node, cordon } => self.cordon(*node, *cordon, out),
+            Op::Member(op) => self.execute_member_op(op, out),
+            Op::Site(change) => self.change_site(change, out),
             Op::Claim { owner, claims } => self.claim_many(*owner, claims, out),
             Op::Upsert(owner, upserts) => self.upsert_many(*owner, upserts, out),
             Op::Task(op) => Ok(self.execute_task(op, out)),
@@ -157,7 +159,12 @@ impl ClusterState {
         })
     }
 
-    fn set_liveness(&mut self, node: NodeId, to: Liveness, out: &mut Vec<Change>) -> Executed {
+    pub(super) fn set_liveness(
+        &mut self,
+        node: NodeId,
+        to: Liveness,
+        out: &mut Vec<Change>,
+    ) -> Executed {
         let at_ms = self.clock_ms;
         self.edit_member(node, out, |member| {
             if member.liveness != to {
@@ -191,6 +198,7 @@ impl ClusterState {
             self.next_node += 1;
             NodeId(self.next_node)
         });
+        self.remove_record(TableId::RETIRED, spec.key.to_string(), out)?;
         // Nobody cordons itself.
         let spec = MemberSpec { hold: spec.hold.own().into(), ..spec.clone() };
         let member = Member {
@@ -205,13 +213,14 @@ impl ClusterState {
         Ok(Outcome::Admitted { node: id, index: self.index })
     }
 
-    fn remove_member(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
+    pub(super) fn remove_member(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
         let member = self.members.get(&node).ok_or(Refusal::UnknownNode { node })?;
         self.removed.insert(member.spec.key, node);
         if let Some(window) = self.windows.get_mut(&node) {
             window.close();
         }
         self.put_member(node, None, out);
+        self.remove_record(TableId::HOSTS, node.0.to_string(), out)?;
         self.edit_records(offers::plan_removal(self.records(), node).unwrap_or_default(), out)
     }
 

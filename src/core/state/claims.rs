@@ -582,7 +582,7 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
         Which::Only => claim.owner == owner,
         Which::Named(name) => claim.owner == owner && claim.name == *name,
         Which::Numbered(id) => claim.owner == owner && claim.id == *id,
-        Which::All => claim.owner != Owner::Files,
+        Which::All => claim.owner != Owner::Files && !claim.keeps_site(),
         Which::Matching(filter) => {
             claim.owner == owner
                 && filter.matches(claim.source, &claim.name, claim.id, claim.is_direct())

@@ -43,6 +43,8 @@ pub struct LeftBehind {
     pub uncopied_count: u64,
     /// The namespaces of mutable files.
     pub files: Vec<RestoredFiles>,
+    /// The sites, whose keys have to be imported.
+    pub sites: Vec<String>,
     /// By namespace, the roots that a standalone node had in place of the backup's. They are pinned. Those of
     /// earlier restores are named `NAMESPACE@EPOCH`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -200,6 +202,11 @@ impl ClusterState {
         let mut left = LeftBehind {
             members: self.members_with_pins(),
             files: self.restored_files(),
+            sites: self
+                .records()
+                .after(crate::records::TableId::SITES, "")
+                .map(|row| row.key.clone())
+                .collect(),
             ..LeftBehind::default()
         };
         for pin in self.pins.values().map(SharedPin::read) {

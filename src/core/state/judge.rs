@@ -106,6 +106,8 @@ impl ClusterState {
             Op::ConfirmJump { ahead_ms } => self.judge_confirmation(*ahead_ms),
             Op::WriteRecords { table, writes } => self.plan_records(*table, writes).map(drop),
             Op::Deny(op) => deny::judge(self.records(), op),
+            Op::Member(op) => self.judge_member_op(op),
+            Op::Site(change) => self.plan_site(change).map(drop),
             Op::Swap(swap) => self.judge_swap(swap),
             Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),
@@ -196,11 +198,22 @@ impl ClusterState {
         if let Some(member) = self.member_by_key(&spec.key) {
             return Err(Refusal::AlreadyMember { node: member.id });
         }
+        self.check_vacancy(spec, None)
+    }
+
+    /// Whether there is a place and a name for a new member, given the one that it replaces.
+    pub(super) fn check_vacancy(
+        &self,
+        spec: &MemberSpec,
+        replaced: Option<&Member>,
+    ) -> Result<(), Refusal> {
         if self.members.len() >= limits::MEMBERS_MAX {
             return Err(out_of_bounds("members", "at most 4096"));
         }
-        self.check_masters(spec.role)?;
-        self.check_name(&spec.name, None)
+        if replaced.is_none_or(|it| it.spec.role != Role::Master) {
+            self.check_masters(spec.role)?;
+        }
+        self.check_name(&spec.name, replaced.map(|it| it.id))
     }
 
     /// Whether a member may say this of itself.
@@ -270,7 +283,7 @@ pub fn check_spec(spec: &MemberSpec) -> Result<(), Refusal> {
 }
 
 /// It is shown on terminals and typed by people.
-fn is_plain(name: &str) -> bool {
+pub fn is_plain(name: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     name.len() <= limits::NODE_NAME_LEN_BYTES_MAX && name.bytes().all(allowed)
 }

@@ -15,6 +15,7 @@ use crate::index::ShardId;
 use crate::level::Feature;
 use crate::member::Member;
 use crate::pin::SharedPin;
+use crate::records::TableId;
 use crate::remote::catalog::CatalogPart;
 use crate::setting::Setting;
 use crate::task::TaskId;
@@ -111,9 +112,14 @@ impl Snapshot {
         self.0.save(sink)
     }
 
-    /// The same without join tokens, and without the memory of requests.
+    /// The same without join tokens, the keys of sites and the memory of requests.
     #[must_use]
-    pub fn without_secrets(self) -> Self {
+    pub fn without_secrets(mut self) -> Self {
+        let keys = self.0.records().after(TableId::SITE_KEYS, "");
+        for key in Vec::from_iter(keys.map(|row| row.key.clone())) {
+            // Removals are never refused.
+            let _ = self.0.remove_record(TableId::SITE_KEYS, key, &mut Vec::new());
+        }
         let (tokens, shared_tokens, windows) = Default::default();
         Self(ClusterState { tokens, shared_tokens, windows, ..self.0 })
     }

@@ -172,8 +172,9 @@ impl ClusterState {
             return Vec::new();
         }
         let complete = pin.pinned_on().filter_map(|node| self.members.get(&node));
-        let (released, mut kept): (Vec<&Member>, Vec<&Member>) =
-            complete.filter(|it| it.is_present()).partition(|it| remove.contains(&it.id));
+        let (released, mut kept): (Vec<&Member>, Vec<&Member>) = complete
+            .filter(|it| it.is_present() || self.is_retired(it.id))
+            .partition(|it| remove.contains(&it.id));
         kept.retain(|member| stays(member));
         let places = self.placements(pin);
         let is_needed = |holder: &Member| {

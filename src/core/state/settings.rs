@@ -52,6 +52,21 @@ impl ClusterState {
         self.done()
     }
 
+    /// Leaves the table's revision as it is if there is no such row.
+    pub(super) fn remove_record(
+        &mut self,
+        table: TableId,
+        key: String,
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        match self.records().get(table, &key) {
+            Some(_) => {
+                self.write_records(table, &[Write { key, value: None, expected: None }], out)
+            }
+            None => self.done(),
+        }
+    }
+
     pub(super) fn edit_records(&mut self, edits: Edits, out: &mut Vec<Change>) -> Executed {
         out.reserve(edits.len());
         for (key, row) in edits {

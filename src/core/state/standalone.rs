@@ -85,7 +85,7 @@ impl ClusterState {
         self.claims(root)
             .into_iter()
             .filter(|it| it.owner == Owner::Cluster)
-            .min_by_key(|it| it.source == Source::Follow)
+            .min_by_key(|it| !claim::is_shared(it.owner, it.source))
     }
 
     /// Gives a root of a restored state a permanent, recursive claim with a replica.

@@ -102,7 +102,10 @@ fn gateway_options(settings: &GatewaySettings) -> Result<gateway::Options, Engin
         })
     };
     let proxy = |text: &String| {
-        text.parse().map_err(|_| wrong("proxies", &format!("{text:?} is not an IP address")))
+        let range = text.parse().or_else(|_| text.parse::<std::net::IpAddr>().map(Into::into));
+        range.map_err(|_| {
+            wrong("proxies", &format!("{text:?} is not an IP address or a CIDR range"))
+        })
     };
     Ok(gateway::Options {
         domains: parse_domains(&settings.domains).map_err(|reason| wrong("domains", &reason))?,

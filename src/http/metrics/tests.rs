@@ -44,6 +44,9 @@ fn every_figure_has_its_line() {
         "ipfs_kit_actor_restarts_total{actor=\"/node\"} 301",
         "ipfs_kit_actor_swaps_total{actor=\"/node\"} 312",
         "ipfs_kit_actor_messages_total{actor=\"/node/store\",result=\"dead\"} 311",
+        "ipfs_kit_remote_pending_pins{remote=\"offsite\"} 701",
+        "ipfs_kit_remote_backup_age_seconds{remote=\"offsite\"} 702",
+        "ipfs_kit_remote_backup_due{remote=\"new\"} 1",
         "ipfs_kit_dead_letters_total 401",
         "process_resident_memory_bytes 501",
         "process_cpu_seconds_total 1.5",
@@ -58,6 +61,7 @@ fn every_figure_has_its_line() {
         assert!(values.contains(number.to_string().as_str()), "{number} is not in\n{text}");
     }
     assert!(!text.contains("process_max_fds"), "what is not known is left out");
+    assert!(!text.contains("backup_age_seconds{remote=\"new\"}"), "it has no backup yet");
 }
 
 #[test]

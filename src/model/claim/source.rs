@@ -10,6 +10,8 @@ pub const REQUEST_PREFIX: &str = "pinning:";
 pub const REPLACED_PREFIX: &str = "pinning-replaced:";
 /// The name of a [`Source::Recovered`] claim.
 pub const RECOVERED: &str = "recovered";
+/// Begins the names of the claims of sites.
+pub const SITE_PREFIX: &str = "site ";
 /// How long a [`Source::Replaced`] claim waits for its successor, in milliseconds.
 pub const REPLACED_TTL_MS: u64 = 24 * 3600 * 1000;
 
@@ -39,6 +41,8 @@ pub enum Source {
     TaskBatch,
     /// Content that a member or a remote still had after a restore. Its owner is not known.
     Recovered,
+    /// A version of a site.
+    Site,
 }
 
 impl Source {
@@ -66,6 +70,8 @@ impl Source {
         let task = || name.strip_prefix("task ").filter(|_| expires);
         match self {
             Self::Native => true,
+            // Only publishing makes a lasting one.
+            Self::Site => expires && name.starts_with(SITE_PREFIX) && name.ends_with(" (pending)"),
             Self::Kubo => is_of_api("kubo"),
             Self::IpfsCluster => is_of_api("ipfs-cluster"),
             Self::PinningService => name.starts_with(REQUEST_PREFIX),
@@ -104,6 +110,6 @@ impl Source {
 
     /// Whether the cluster changes or removes the claim by itself.
     pub fn is_automatic(self) -> bool {
-        self.is_task() || matches!(self, Self::Follow | Self::Replaced)
+        self.is_task() || matches!(self, Self::Follow | Self::Replaced | Self::Site)
     }
 }

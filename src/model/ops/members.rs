@@ -204,3 +204,11 @@ pub struct TokenInfo {
     #[schemars(with = "u32")]
     pub used: u32,
 }
+
+/// The machine that the calling member runs on.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HostRequest {
+    /// Equal for members that share a machine; empty if it is unknown.
+    pub host: String,
+}

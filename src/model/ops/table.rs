@@ -26,12 +26,13 @@ use super::pushes::*;
 use super::rebalance::*;
 use super::remotes::*;
 use super::services::*;
+use super::sites::*;
 use super::swarm::*;
 use super::users::*;
 use super::{
     Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
     CollectReport, ConfigHistory, ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo,
-    CopyChecked, DagFigures, Explanation, ItemPage, Joined, KindList, LeaderInfo,
+    CopyChecked, DagFigures, Explanation, HostRequest, ItemPage, Joined, KindList, LeaderInfo,
     LeaderTransferRequest, LogPart, LsPage, LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList,
     NodeRemoved, NodeRequest, NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest,
     PinAddRequest, PinCheckRequest, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,

@@ -39,10 +39,26 @@ impl TableId {
     pub const DENY_STAGED: Self = Self(18);
     /// Receipts by member; in a former standalone state, what was offered to the cluster.
     pub const OFFERS: Self = Self(19);
+    /// The host of each member, by its number.
+    pub const HOSTS: Self = Self(20);
+    /// The former role and name of retired members by peer ID, also after their removal.
+    pub const RETIRED: Self = Self(21);
+    /// Sites by name.
+    pub const SITES: Self = Self(22);
+    /// The private keys of sites, by IPNS name. Backups omit them.
+    pub const SITE_KEYS: Self = Self(23);
 
     /// Whether members other than masters need its rows.
     pub fn is_in_views(self) -> bool {
-        ![Self::AUDIT, Self::REBALANCE, Self::DENY_STAGED, Self::OFFERS].contains(&self)
+        ![
+            Self::AUDIT,
+            Self::REBALANCE,
+            Self::DENY_STAGED,
+            Self::OFFERS,
+            Self::RETIRED,
+            Self::SITE_KEYS,
+        ]
+        .contains(&self)
     }
 
     /// What errors call it, and the size beyond which it does not grow.

@@ -128,7 +128,7 @@ impl Driver {
         self.set_deadline(connection_id, limit_ms);
         match purpose {
             Some(Purpose::Probe { done, .. }) => {
-                let _ = done.send(Ok(())); // The asker may have gone.
+                let _ = done.send(Ok(peer)); // The asker may have gone.
                 self.close(connection_id, DownReason::Idle);
                 return;
             }

@@ -26,10 +26,20 @@ const MAX_WAITERS: usize = 256;
 
 /// What a dial is for.
 pub(super) enum Purpose {
-    Keep { peer: PeerKey, addrs: Vec<NetAddr> },
-    Connect { peer: PeerKey, addrs: Vec<NetAddr> },
+    Keep {
+        peer: PeerKey,
+        addrs: Vec<NetAddr>,
+    },
+    Connect {
+        peer: PeerKey,
+        addrs: Vec<NetAddr>,
+    },
     Join(JoinWish),
-    Probe { addr: NetAddr, expected: PeerKey, done: oneshot::Sender<Result<(), DialError>> },
+    Probe {
+        addr: NetAddr,
+        expected: Option<PeerKey>,
+        done: oneshot::Sender<Result<PeerKey, DialError>>,
+    },
 }
 
 impl Driver {
@@ -79,28 +89,18 @@ impl Driver {
     pub(super) fn probe(
         &mut self,
         addr: NetAddr,
-        expected: PeerKey,
-        done: oneshot::Sender<Result<(), DialError>>,
+        expected: Option<PeerKey>,
+        done: oneshot::Sender<Result<PeerKey, DialError>>,
     ) {
-        let opts = DialOpts::peer_id(expected.to_peer_id())
-            .condition(PeerCondition::Always)
-            .addresses(vec![addr.to_multiaddr()])
-            .allocate_new_port()
-            .build();
-        self.dial(opts, DialTo::Anyone, Purpose::Probe { addr, expected, done });
+        self.dial(
+            dial_to(&addr, expected),
+            DialTo::Anyone,
+            Purpose::Probe { addr, expected, done },
+        );
     }
 
     pub(super) fn join(&mut self, wish: JoinWish) {
-        let addr = wish.addr.to_multiaddr();
-        let opts = match wish.expected {
-            Some(expected) => DialOpts::peer_id(expected.to_peer_id())
-                .condition(PeerCondition::Always)
-                .addresses(vec![addr])
-                .allocate_new_port()
-                .build(),
-            None => DialOpts::unknown_peer_id().address(addr).allocate_new_port().build(),
-        };
-        self.dial(opts, DialTo::Anyone, Purpose::Join(wish));
+        self.dial(dial_to(&wish.addr, wish.expected), DialTo::Anyone, Purpose::Join(wish));
     }
 
     /// Runs a join on the connection that was dialled for it.
@@ -171,7 +171,7 @@ impl Driver {
                 let _ = wish.done.send(Err(JoinError::Dial { source })); // It may have gone.
             }
             Purpose::Probe { addr, expected, done } => {
-                let source = first(dial_errors(error, Some(expected), &[addr]));
+                let source = first(dial_errors(error, expected, &[addr]));
                 let _ = done.send(Err(source)); // The asker may have gone.
             }
         }
@@ -186,6 +186,18 @@ impl Driver {
             self.tell(Event::DialFailed { peer, failures, errors: errors.clone() });
         }
         self.resolve_waiters(&peer, Err(ConnectError::Dial { errors }));
+    }
+}
+
+fn dial_to(addr: &NetAddr, expected: Option<PeerKey>) -> DialOpts {
+    let addr = addr.to_multiaddr();
+    match expected {
+        Some(expected) => DialOpts::peer_id(expected.to_peer_id())
+            .condition(PeerCondition::Always)
+            .addresses(vec![addr])
+            .allocate_new_port()
+            .build(),
+        None => DialOpts::unknown_peer_id().address(addr).allocate_new_port().build(),
     }
 }
 

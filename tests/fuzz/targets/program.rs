@@ -16,6 +16,7 @@ fn config(name: &str, bytes: &[u8]) {
     std::fs::write(folder.path().join(name), bytes).expect("a place for a file");
     let folder = folder.path().to_owned();
     let sources = Sources {
+        memory_bytes: None,
         flags: Vec::new(),
         environment: BTreeMap::new(),
         file: Some(folder.join(name)),

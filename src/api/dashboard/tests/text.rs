@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Api, HOSTILE, json_of};
 use crate::OPERATIONS;
-use crate::assets::FILES;
+use crate::assets::{self, FILES};
 
 #[tokio::test]
 async fn hostile_text_is_never_served_as_a_page() {
@@ -65,8 +65,18 @@ fn the_files_parse_no_text_as_markup_and_load_only_each_other() {
         assert!(!text.replace("http://www.w3.org/2000/svg", "").contains("://"), "{path}");
         for rest in text.split("from \".").skip(1) {
             let imported = rest.split('"').next().unwrap();
-            assert!(FILES.iter().any(|file| file.0 == imported), "{path} imports {imported}");
+            assert!(assets::response(imported).is_some(), "{path} imports {imported}");
         }
+    }
+}
+
+#[tokio::test]
+async fn the_pages_get_the_commands_of_operations() {
+    let body = Api::new().send("GET /commands.js", &[]).await.into_body();
+    let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+    let text = String::from_utf8_lossy(&bytes);
+    for part in [r#""remote.check":"remote check""#, r#"["remote.","name",""]"#] {
+        assert!(text.contains(part), "{part} is not in {text}");
     }
 }
 

@@ -68,7 +68,8 @@ async fn an_answer_leads_to_no_socket_but_a_nodes() {
 async fn only_an_api_on_this_machine_is_asked_for_an_offer() {
     let folder = tempfile::tempdir().unwrap();
     let (mut client, asked) = offered(json!(null), folder.path()).await;
-    client.address = "192.0.2.1:4702".parse().unwrap();
+    folder::ApiToken::create(&folder.path().join(folder::TOKEN_FILE)).unwrap();
+    client.is_local = client_of(folder.path(), "192.0.2.1:4702".parse().unwrap()).is_local;
     assert!(client.handing().await.is_none());
     assert_eq!(asked.load(Ordering::Relaxed), 0);
 }

@@ -30,7 +30,7 @@ fn samples_of<T: Serialize + DeserializeOwned>(name: &str) -> Samples {
 
 macro_rules! samples {
     ($($type:ty),* $(,)?) => {{
-        use crate::cluster::{delta, token};
+        use crate::cluster::{bootstrap, delta, token};
         use crate::*;
         [$(samples_of::<$type>(stringify!($type))),*].into_iter().flatten().collect::<Samples>()
     }};
@@ -43,6 +43,8 @@ fn current() -> Samples {
         access::Scope,
         alert::AlertKind,
         alert::Severity,
+        bootstrap::SeedReply,
+        bootstrap::SeedRequest,
         cache::figures::LocalTier,
         cache::figures::Pattern,
         cache::figures::Tier,
@@ -51,6 +53,7 @@ fn current() -> Samples {
         claim::Which,
         command::ClientOp,
         command::Entry,
+        command::MemberOp,
         command::Op,
         command::Outcome,
         command::PushedWrite,
@@ -205,6 +208,7 @@ fn decodable_enums(directory: &Path, found: &mut Vec<String>) {
 #[test]
 fn envelope_kinds_keep_their_bytes() {
     use Kind::*;
-    let kinds = [Entry, State, Request, Response, Gossip, Join, Token, Record, Item, Operation];
-    assert_eq!(kinds.map(|kind| kind as u8), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+    let kinds =
+        [Entry, State, Request, Response, Gossip, Join, Token, Record, Item, Operation, Seed];
+    assert_eq!(kinds.map(|kind| kind as u8), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 }

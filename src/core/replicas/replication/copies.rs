@@ -29,6 +29,8 @@ struct Part {
 impl Copies {
     pub(super) fn of(pin: &Pin, state: &ClusterState, away: &BTreeSet<NodeId>) -> Self {
         let mut whole = Census::of(pin, state.members(), away);
+        whole.retired =
+            pin.replicas.keys().copied().filter(|node| state.is_retired(*node)).collect();
         let settled_since_ms = whole.settled_since_ms;
         let placements = state.placements(pin);
         if placements.is_empty() {

@@ -36,7 +36,7 @@ pub(super) fn judge(state: &ClusterState, window_ms: u64) -> Option<MassLoss> {
         |member: &&Member| state.holding_count(member.id) > 0 || is_meant_to_hold(member);
     let mut holders = 0;
     let mut lost_ms = Vec::new();
-    for member in state.members().values().filter(is_holder) {
+    for member in state.members().values().filter(is_holder).filter(|it| !state.is_retired(it.id)) {
         holders += 1;
         if member.liveness == Liveness::Lost {
             lost_ms.push(member.since_ms);

@@ -36,6 +36,8 @@ pub(super) struct Census {
     stalled: BTreeSet<NodeId>,
     /// Never finished, on members that are lost.
     lost_unfinished: BTreeSet<NodeId>,
+    /// Holders that are released like leaving ones, although they may be lost.
+    pub(super) retired: BTreeSet<NodeId>,
     /// On members that are gone for good.
     pub(super) gone: BTreeSet<NodeId>,
     /// Durable copies that count in other places only: it can be copied from them.
@@ -134,6 +136,7 @@ impl Census {
             lost: self.lost.iter().copied().filter(|(_, node)| admits(node)).collect(),
             stalled: some(&self.stalled),
             lost_unfinished: some(&self.lost_unfinished),
+            retired: some(&self.retired),
             gone: BTreeSet::new(),
             elsewhere: 0,
             settled_since_ms: self.settled_since_ms,
@@ -195,7 +198,8 @@ impl Census {
     /// Whether there is something to release.
     pub(super) fn is_untidy(&self, now_ms: u64, settle_ms: u64) -> bool {
         let enough = self.pinned.len() >= self.max;
-        let leftovers = !self.leaving.is_empty() || !self.failed.is_empty();
+        let leftovers =
+            !self.retired.is_empty() || !self.leaving.is_empty() || !self.failed.is_empty();
         !self.gone.is_empty()
             || !self.leaving_unfinished.is_empty()
             || !self.lost_unfinished.is_empty()
@@ -317,7 +321,7 @@ fn release(pin: &Pin, census: &Census, fleet: &Fleet<'_>, when: When<'_>, plan: 
         plan.remove.extend(&census.leaving_unfinished);
     }
     if enough || (nowhere_else && census.pinned.len() >= census.min) {
-        plan.remove.extend(&census.leaving);
+        plan.remove.extend(census.leaving.union(&census.retired));
     }
     if enough {
         plan.remove.extend(&census.failed);

@@ -14,6 +14,7 @@ use crate::pin::{PinSpec, direct};
 use crate::setting::LeecherLimits;
 use crate::state::ClusterState;
 use crate::state::judge::out_of_bounds;
+use crate::state::sites::check_not_published;
 use crate::state::{check_constraint, check_pin};
 
 impl ClusterState {
@@ -198,6 +199,9 @@ impl ClusterState {
                 Err(Refusal::NotPinned { cid: cid.clone() })
             }
             _ if meant == 0 => {
+                if *which == Which::All {
+                    claims.iter().try_for_each(|it| check_not_published(cid, it))?;
+                }
                 let owners: BTreeSet<Owner> = claims.iter().map(|claim| claim.owner).collect();
                 let owners = owners.into_iter().take(limits::CLAIMS_SHOWN_MAX).collect();
                 Err(Refusal::NotClaimed { cid: cid.clone(), owner, owners })
@@ -207,7 +211,10 @@ impl ClusterState {
                 let names = own.take(limits::CLAIMS_SHOWN_MAX).map(|claim| claim.name).collect();
                 Err(Refusal::SeveralClaims { cid: cid.clone(), names })
             }
-            _ => Ok(()),
+            _ => {
+                let mut meant = claims.iter().filter(|claim| is_meant(claim, owner, which));
+                meant.try_for_each(|claim| check_not_published(cid, claim))
+            }
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::member::Member;
 use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct};
 use crate::state::ClusterState;
 use crate::state::apply::Executed;
+use crate::state::sites::check_not_published;
 
 #[cfg(test)]
 mod tests;
@@ -54,6 +55,7 @@ impl ClusterState {
         if let Some(old) = replaces {
             let found = self.predecessor(owner, old);
             let found = found.ok_or_else(|| Refusal::NotPinned { cid: old.cid.clone() })?;
+            check_not_published(&old.cid, &found)?;
             if old.expected.as_ref().is_some_and(|it| *it != Options::from(&found)) {
                 return Err(Refusal::StaleRevision);
             }

@@ -20,6 +20,9 @@ macro_rules! rows {
                 /// preview the effects of changing a member's role
                 NodeForecast = "node.forecast" [Everyone, Cluster, Leader] Nodes:
                     NodeRoleRequest => RoleForecast, r#"{"node":"n2","role":"worker"}"#;
+                /// record the host that the calling member runs on
+                NodeHost = "node.host" [Everyone, Cluster, Leader, Internal] @ Hosts:
+                    HostRequest => Nothing, r#"{"host":"rack1-07"}"#;
                 /// join this standalone node to a cluster
                 NodeJoin = "node.join" [Everyone, Node, Local]:
                     NodeJoinRequest => Joined, r#"{"token":"ipfskit1…"}"#;
@@ -47,6 +50,9 @@ macro_rules! rows {
                 /// show the result of a joining node's last offer, or cancel it
                 NodeReceipt = "node.receipt" [Everyone, Cluster, Leader, Internal] @ Receipts:
                     Nothing => Receipt, "{}";
+                /// remove a member that is down, once other members have its replicas
+                NodeRetire = "node.retire" [Masters, Cluster, Leader] Nodes + Audited @ Secrets:
+                    NodeRequest => NodeInfo, NODE;
                 /// remove a member immediately and permanently
                 NodeRm = "node.rm" [Masters, Cluster, Leader] Nodes + Audited:
                     NodeRequest => NodeRemoved, NODE;

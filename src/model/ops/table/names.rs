@@ -53,6 +53,27 @@ macro_rules! rows {
                 /// show an IPNS record as this node has it
                 NameShow = "name.show" [Everyone, Ipfs, Local] Read:
                     NameRequest => NameInfo, NAME;
+                /// show where browsers reach the gateway
+                SiteGateway = "site.gateway" [Everyone, Ipfs, Local] Read:
+                    Nothing => GatewayLocation, "{}";
+                /// export a site's private key, unencrypted
+                SiteKeyExport = "site.key.export" [Everyone, Ipfs, Leader] Admin + Audited @ Sites:
+                    KeyExportRequest => KeyExported, KEY;
+                /// give the cluster the private key of a new or restored site
+                SiteKeyImport = "site.key.import" [Everyone, Ipfs, Leader] Admin @ Sites:
+                    KeyImportRequest => SiteInfo, r#"{"name":"site","key":"CAESQA=="}"#;
+                /// list sites with their versions
+                SiteLs = "site.ls" [Everyone, Ipfs, Master] Admin @ Sites:
+                    Nothing => SiteList, "{}";
+                /// point a site's IPNS name to a pinned root
+                SitePublish = "site.publish" [Everyone, Ipfs, Leader] Admin + Audited @ Sites:
+                    SitePublishRequest => SiteInfo, r#"{"name":"site","root":"bafkqaaa"}"#;
+                /// delete a site's key and record, and unpin its versions
+                SiteRm = "site.rm" [Everyone, Ipfs, Leader] Admin + Audited @ Sites:
+                    SiteRequest => SiteInfo, KEY;
+                /// point a site's IPNS name to an earlier version
+                SiteRollback = "site.rollback" [Everyone, Ipfs, Leader] Admin + Audited @ Sites:
+                    SiteRollbackRequest => SiteInfo, r#"{"name":"site","root":"bafkqaaa"}"#;
             }
             streamed {}
         }

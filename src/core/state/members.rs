@@ -1,0 +1,213 @@
+//! Members that are admitted by a secret, those that they replace, and the hosts that members run on.
+//!
+//! A *retired* member is one that is not expected back. It is lost and drained, and has no vote. It is removed only when
+//! others have all its replicas, because its volume may merely have failed to mount.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+
+use super::apply::Executed;
+use super::judge::check_spec;
+use super::{Claimed, ClusterState};
+use crate::cluster::delta::Change;
+use crate::command::{MemberOp, Op, Outcome, Refusal};
+use crate::id::{NodeId, PeerKey};
+use crate::level::Feature;
+use crate::limits;
+use crate::member::{Cordon, Liveness, Member, MemberSpec, RaftStanding, Role};
+use crate::records::{TableId, Write};
+
+#[cfg(test)]
+mod tests;
+
+impl ClusterState {
+    /// The host of each member that has named one.
+    pub fn hosts(&self) -> BTreeMap<NodeId, &[u8]> {
+        let rows = self.records().after(TableId::HOSTS, "");
+        rows.filter_map(|row| Some((NodeId(row.key.parse().ok()?), &row.value[..]))).collect()
+    }
+
+    pub fn is_retired(&self, node: NodeId) -> bool {
+        let member = self.members.get(&node);
+        member.is_some_and(|it| {
+            it.cordon() == Some(Cordon::Drained) && self.was_retired(&it.spec.key)
+        })
+    }
+
+    /// The command that ends a member's leave or retirement.
+    pub(crate) fn removal_of(&self, node: NodeId) -> Op {
+        if self.is_retired(node) {
+            Op::Member(MemberOp::RemoveRetired(node))
+        } else {
+            Op::Remove { node }
+        }
+    }
+
+    /// This outlasts the removal, after which the key may join as a new member.
+    fn was_retired(&self, key: &PeerKey) -> bool {
+        self.records().get(TableId::RETIRED, &key.to_string()).is_some()
+    }
+
+    /// The command that admits a node which has proven the secret for `role_cap`.
+    ///
+    /// A member of the same name is replaced if it is lost. If the node has its address too, being away is enough.
+    ///
+    /// # Errors
+    /// Why the node has to wait.
+    pub fn plan_admission(
+        &self,
+        spec: &MemberSpec,
+        role_cap: Role,
+        is_away: impl Fn(NodeId) -> bool,
+    ) -> Result<MemberOp, String> {
+        if !self.level().has(Feature::Secrets) {
+            return Err("not all members support cluster secrets yet; upgrade them".into());
+        }
+        let old = self.members.values().find(|it| it.spec.name == spec.name);
+        let Some(old) = old.filter(|_| self.member_by_key(&spec.key).is_none()) else {
+            return Ok(MemberOp::Admit { spec: spec.clone(), replaces: None });
+        };
+        // A leaving member is never declared lost.
+        let is_displaced = old.liveness == Liveness::Draining
+            || old.spec.addrs.iter().any(|it| spec.addrs.contains(it));
+        if old.spec.role > role_cap {
+            Err(format!(
+                "{} is a master, which a worker's secret cannot replace; demote or remove it",
+                old.label()
+            ))
+        } else if old.is_present() && !(is_displaced && is_away(old.id)) {
+            Err(format!("{} has this name, and is not lost", old.label()))
+        } else {
+            Ok(MemberOp::Admit { spec: spec.clone(), replaces: Some(Box::new(old.clone())) })
+        }
+    }
+
+    pub(super) fn judge_member_op(&self, op: &MemberOp) -> Result<(), Refusal> {
+        let is_unchanged = |old: &Member| match self.member(old.id)? == old {
+            true => self.plan_records(TableId::RETIRED, &[retirement(old)]).map(drop),
+            false => Err(Refusal::StaleDecision),
+        };
+        match op {
+            MemberOp::Retire(old) => is_unchanged(old),
+            MemberOp::RemoveRetired(node) => {
+                let is_idle = self.member(*node)?.raft == RaftStanding::None
+                    && self.holding_count(*node) == 0;
+                (is_idle && self.is_retired(*node)).then_some(()).ok_or(Refusal::StaleDecision)
+            }
+            MemberOp::Admit { spec, .. } if self.member_by_key(&spec.key).is_some() => Ok(()),
+            MemberOp::Admit { spec, replaces } => {
+                check_spec(spec)?;
+                replaces.as_deref().map_or(Ok(()), is_unchanged)?;
+                if self.removed.contains_key(&spec.key) && !self.was_retired(&spec.key) {
+                    return Err(Refusal::RemovedIdentity);
+                }
+                self.check_vacancy(spec, replaces.as_deref())
+            }
+        }
+    }
+
+    pub(super) fn execute_member_op(&mut self, op: &MemberOp, out: &mut Vec<Change>) -> Executed {
+        let (spec, replaces) = match op {
+            MemberOp::Retire(old) => return self.retire(old, old.spec.name.clone(), out),
+            MemberOp::RemoveRetired(node) => return self.remove_member(*node, out),
+            MemberOp::Admit { spec, replaces } => (spec, replaces),
+        };
+        if let Some(member) = self.member_by_key(&spec.key) {
+            return Ok(Outcome::Admitted { node: member.id, index: self.index });
+        }
+        if let Some(old) = replaces {
+            self.retire(old, retired_name(&old.spec.name, old.id), out)?;
+        }
+        self.removed.remove(&spec.key);
+        let outcome = self.admit(spec, RaftStanding::None, out)?;
+        if let (Some(old), Outcome::Admitted { node, .. }) = (replaces, &outcome) {
+            self.move_constraints(old.id, *node, out);
+        }
+        Ok(outcome)
+    }
+
+    /// Claims that ask for a replica on one member ask for it on its successor.
+    fn move_constraints(&mut self, from: NodeId, to: NodeId, out: &mut Vec<Change>) {
+        let bound = self.claims.roots.iter().filter(|(_, claimed)| match claimed {
+            Claimed::Once { constraint, .. } => {
+                constraint.as_ref().is_some_and(|it| it.nodes.contains(&from))
+            }
+            Claimed::Often(claims) => claims.iter().any(|it| it.constraint.nodes.contains(&from)),
+        });
+        // By CID, because slots differ between masters.
+        for root in
+            BTreeSet::from_iter(bound.filter_map(|(slot, _)| Some(self.pins.at(*slot)?.cid())))
+        {
+            self.edit_claims(&root, out, |claim| {
+                if claim.constraint.nodes.remove(&from) {
+                    claim.constraint.nodes.insert(to);
+                }
+            });
+        }
+    }
+
+    fn retire(&mut self, old: &Member, name: String, out: &mut Vec<Change>) -> Executed {
+        self.write_records(TableId::RETIRED, &[retirement(old)], out)?;
+        self.set_liveness(old.id, Liveness::Lost, out)?;
+        self.edit_member(old.id, out, |member| {
+            member.spec.name = name;
+            member.spec.role = member.spec.role.min(Role::Worker);
+            member.spec.hold = member.spec.hold.with_cordon(Some(Cordon::Drained));
+        })
+    }
+
+    /// If a retired member is back with replicas and the one that took its name is lost, they change places again.
+    pub(super) fn reinstate_returned(&mut self, out: &mut Vec<Change>) -> Executed {
+        let is_back = |it: &&Member| {
+            it.is_present() && self.is_retired(it.id) && self.holding_count(it.id) > 0
+        };
+        let pair = self.members.values().filter(is_back).find_map(|old| {
+            let former = &self.records().get(TableId::RETIRED, &old.spec.key.to_string())?.value;
+            let new =
+                self.members.values().find(|it| !it.is_present() && place_of(it) == *former)?;
+            Some((old.id, new.clone()))
+        });
+        let Some((old, new)) = pair else { return self.done() };
+        self.retire(&new, retired_name(&new.spec.name, new.id), out)?;
+        self.cordon(old, None, out)?;
+        self.move_constraints(new.id, old, out);
+        self.edit_member(old, out, |it| {
+            (it.spec.name, it.spec.role) = (new.spec.name, new.spec.role)
+        })
+    }
+
+    /// An operator's removal is final, also of a retired member.
+    pub(super) fn expel(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
+        self.remove_record(TableId::RETIRED, self.member(node)?.spec.key.to_string(), out)?;
+        self.remove_member(node, out)
+    }
+
+    /// Anything but a drain ends a retirement.
+    pub(super) fn cordon(
+        &mut self,
+        node: NodeId,
+        cordon: Option<Cordon>,
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        if cordon != Some(Cordon::Drained) {
+            self.remove_record(TableId::RETIRED, self.member(node)?.spec.key.to_string(), out)?;
+        }
+        self.edit_member(node, out, |member| {
+            member.spec.hold = member.spec.hold.with_cordon(cordon)
+        })
+    }
+}
+
+fn retirement(member: &Member) -> Write {
+    Write { key: member.spec.key.to_string(), value: Some(place_of(member)), expected: None }
+}
+
+fn place_of(member: &Member) -> Bytes {
+    format!("{} {}", member.spec.role, member.spec.name).into()
+}
+
+fn retired_name(name: &str, node: NodeId) -> String {
+    let suffix = format!(".{node}");
+    format!("{name:.len$}{suffix}", len = limits::NODE_NAME_LEN_BYTES_MAX - suffix.len())
+}
