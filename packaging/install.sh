@@ -45,6 +45,7 @@ rm -rf "$prefix/share/doc/ipfs-kit" "$prefix/share/ipfs-kit/simulations"
 find docs -type f | while read -r page; do
   install -D -m 0644 "$page" "$prefix/share/doc/ipfs-kit/${page#docs/}"
 done
+install -m 0644 LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES "$prefix/share/doc/ipfs-kit"
 find simulations -type f | while read -r file; do
   install -D -m 0644 "$file" "$prefix/share/ipfs-kit/$file"
 done

@@ -69,6 +69,7 @@ unpack_package() {
   mkdir "$package"
   tar -xzf "$archive" -C "$package" --strip-components 1
   (cd "$package" && sha256sum --check --quiet --strict SHA256SUMS)
+  grep -q '^libp2p v' "$package/THIRD-PARTY-NOTICES" || fail "the package has no third-party notices"
   demo "$package/bin/ipfs-kit"
   "$package/bin/ipfs-kit-wasm" </dev/null || fail "the package has no working WebAssembly executor"
 
