@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Any, TypeVar
 
 from harness import nodes
@@ -45,20 +46,32 @@ class Node(nodes.Node):
         listeners = enumerate(("API", "KUBO", "CLUSTER_API", "PINNING"), self.port)
         settings = {f"{api}_LISTEN": f"127.0.0.1:{port}" for port, api in listeners}
         settings |= {"GATEWAYS": cluster.origin.url, "STORAGE_ALLOW_VOLATILE": "true", "STORAGE_RESERVE": "0B"}
-        settings |= {"TASKS_CPUS": "4", "INDEX_FLUSH": "0s"}
+        settings |= {"TASKS_CPUS": "4", "INDEX_FLUSH": "0s", "CLUSTER_SECRET_FILE": cluster.secret("w" * 32)}
+        self.role = "master" if "master" in init else "worker"
+        if self.role == "master":
+            settings["CLUSTER_MASTER_SECRET_FILE"] = cluster.secret("m" * 32)
+        # The variables for `up --init`, once the node is started that way.
+        self.unattended: dict[str, str] = {}
         self.environment = {f"IPFS_KIT_{name}": value for name, value in settings.items()}
         self.environment |= {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
         self.disk.mkdir()
-        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", name, self.disk], check=True)
-        cluster.callback(subprocess.run, ["umount", "--lazy", str(self.disk)], check=True)
-        cluster.callback(self.kill)
         # Every second node keeps its blocks in several directories.
         self.dirs = [self.disk / it for it in "abc"] if self.port % 20 else []
-        for directory in self.dirs:
-            directory.mkdir()
-        address = f"127.0.0.1:{self.port + 4}"
+        self.mount_empty()
+        cluster.callback(self.unmount)
+        cluster.callback(self.kill)
+        self.address = address = f"127.0.0.1:{self.port + 4}"
         self.run("init", "--name", name, "--listen", address, "--advertise", address, *init)
         self.api = Client(self.port, (self.disk / "data/api.token").read_text().strip())
+
+    def mount_empty(self) -> None:
+        """Hides the current volume, if any, until `unmount`."""
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", self.name, self.disk], check=True)
+        for directory in self.dirs:
+            directory.mkdir()
+
+    def unmount(self) -> None:
+        subprocess.run(["umount", "--lazy", self.disk], check=True)
 
     def run(self, *arguments: str) -> None:
         done = self.execute("--yes", *arguments)
@@ -71,7 +84,7 @@ class Node(nodes.Node):
         # Each start drains another one.
         self.dirs = self.dirs[1:] + self.dirs[:1]
         dirs = ",".join(map(str, self.dirs)) + "=drain" if self.dirs else "blocks"
-        self.spawn(["up"], {"IPFS_KIT_STORAGE_DIRS": dirs})
+        self.spawn(["up", "--init"] if self.unattended else ["up"], {"IPFS_KIT_STORAGE_DIRS": dirs} | self.unattended)
 
     def up(self) -> None:
         """Starts the node unless it runs, and waits until it is ready. A full disk may have stopped it."""
@@ -140,6 +153,12 @@ class Cluster(ExitStack):
 
     def pins(self) -> dict[str, Any]:
         return {pin["cid"]: pin for pin in self.retry(lambda: self.api.items("pin.ls"))}
+
+    def secret(self, text: str) -> str:
+        """Returns the path of a new private file with this text."""
+        with NamedTemporaryFile("w", dir=self.directory, prefix="secret-", delete=False) as file:
+            file.write(text)
+        return file.name
 
     def join_token(self, role: str) -> str:
         return self.call("cluster.token.create", role=role)["token"]

@@ -28,6 +28,7 @@ for module in [
     "actions_tasks",
     "restores",
     "teardown",
+    "volumes",
 ]:
     import_module(module)
 

@@ -20,7 +20,7 @@ NOT_DRAWN = {
         swarm.connect swarm.disconnect name.local.rm alerts.test service.pin.add service.pin.rm
     """,
     "it sets defaults and limits for later requests": """
-        cluster.config.set cluster.config.rollback cluster.limits.set user.quota
+        cluster.config.rollback cluster.limits.set user.quota
     """,
     "it stores a record as name.publish does, which is drawn": "name.import",
     "it pins content that the cluster can generate again": "index.publish",
