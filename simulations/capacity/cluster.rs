@@ -6,9 +6,12 @@ use ipfs_kit_core::cluster::delta::Change;
 use ipfs_kit_core::command::{Command, Entry, Op, Outcome, Placed, RequestId};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
+use ipfs_kit_core::level::Level;
 use ipfs_kit_core::limits::{REPORTS_MAX, TOKEN_LIFE_MS_MAX, TOKEN_USES_MAX};
 use ipfs_kit_core::member::{Cordon, MemberSpec, Role};
 use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaReport, ReplicaState};
+use ipfs_kit_core::records::{TableId, Write};
+use ipfs_kit_core::setting::Setting;
 use ipfs_kit_core::state::{ClusterState, Standing};
 
 use super::machines::Machine;
@@ -108,6 +111,18 @@ impl Cluster {
             } else {
                 // The description is at fault here, for example with too many masters.
                 self.apply(Op::Join { token: TOKEN, secret_hash: SECRET_HASH, spec })
+                    .map_err(|refused| Mistake::at(machine.line, refused.message))?;
+            }
+            if let Some(host) = machine.host.clone() {
+                if self.state.level() < Level::KNOWN {
+                    self.apply(Op::Set { setting: Setting::Level(Level::KNOWN) })?;
+                }
+                let writes = vec![Write {
+                    key: machine.node.0.to_string(),
+                    value: Some(host.into()),
+                    expected: None,
+                }];
+                self.apply(Op::WriteRecords { table: TableId::HOSTS, writes })
                     .map_err(|refused| Mistake::at(machine.line, refused.message))?;
             }
             self.machines.push(machine);

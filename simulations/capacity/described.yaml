@@ -10,7 +10,7 @@ members:
   - {name: "null", role: "master", weight: 20, holds: "never", bandwidth: "125000000B", transfer.max: "0B", transfer.repair_max: "4MiB"}
   - {name: "007", role: "worker", zone: "1e3", weight: 20, capacity: "20GiB", bandwidth: "125000000B", transfer.max: "0B", transfer.repair_max: "4MiB"}
   - {name: "n1", role: "worker", zone: "no", weight: 20, capacity: "20GiB", bandwidth: "125000000B", transfer.max: "0B", transfer.repair_max: "4MiB"}
-  - {name: "1.10", role: "worker", zone: "01", weight: 20, capacity: "20GiB", cordoned: true, bandwidth: "125000000B", transfer.max: "0B", transfer.repair_max: "4MiB"}
+  - {name: "1.10", role: "worker", zone: "01", host: "08", weight: 20, capacity: "20GiB", cordoned: true, bandwidth: "125000000B", transfer.max: "0B", transfer.repair_max: "4MiB"}
 settings:
   cluster.lease: "10s"
   members.repair_grace: "1500ms"

@@ -57,6 +57,8 @@ pub(super) struct MemberGroup {
     pub(super) role: Option<Role>,
     /// The failure domain. Default: each member is its own.
     pub(super) zone: Option<Text>,
+    /// The machine that they share. Default: each member has its own.
+    pub(super) host: Option<Text>,
     /// The share of each in placement. Default: one for each GiB of capacity, or 1 without a capacity.
     pub(super) weight: Option<u32>,
     /// The storage limit of each. Default: unlimited.

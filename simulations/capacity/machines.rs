@@ -19,6 +19,7 @@ pub(super) struct Machine {
     /// Of its group.
     pub(super) line: u64,
     pub(super) spec: MemberSpec,
+    pub(super) host: Option<String>,
     pub(super) is_cordoned: bool,
     /// `u64::MAX` if it is unlimited.
     pub(super) capacity_bytes: u64,
@@ -39,7 +40,7 @@ impl Machine {
             hold: HoldPolicy::Auto,
             ..self.spec.clone()
         };
-        Self { node, spec, is_cordoned: false, ..*self }
+        Self { node, spec, host: None, is_cordoned: false, ..*self }
     }
 }
 
@@ -110,6 +111,7 @@ fn machine_of(group: &Lined<MemberGroup>, node: NodeId, name: String, role: Role
             weight: group.weight.unwrap_or(gib).max(1),
             hold: group.holds.unwrap_or_default().into(),
         },
+        host: group.host.clone().map(|it| it.0).filter(|it| !it.is_empty()),
         is_cordoned: group.cordoned,
         capacity_bytes: group.capacity.map_or(u64::MAX, |size| size.0),
         send_bytes_s: group.bandwidth.0,

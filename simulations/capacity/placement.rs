@@ -95,7 +95,7 @@ pub(super) fn place(cluster: &Cluster, batches: &[Batch], limit: u64) -> Result<
     let nobody = BTreeSet::new();
     for chunk in sample(batches, limit).chunks(PINS_PER_FLEET) {
         let load = |node: NodeId| loads.get(&node).copied().unwrap_or(0);
-        let mut fleet = Fleet::new(cluster.state().members(), load);
+        let mut fleet = Fleet::with_loads(cluster.state(), load);
         for &(at, count) in chunk {
             let Batch { line, size_bytes, replicas: copies, .. } = batches[at];
             let (number, bytes) = (layout.pins.len(), count * size_bytes);

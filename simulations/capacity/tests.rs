@@ -42,6 +42,14 @@ fn the_lowest_rate_on_the_way_determines_the_time() {
 }
 
 #[test]
+fn the_only_member_on_a_second_host_holds_every_pin() {
+    let members = ["{count: 3, host: shared, bandwidth: 1GB}", "{name: a, bandwidth: 1GB}"];
+    let answers =
+        answers(&members, "{count: 40, size: 1MB, replicas: 2}", "questions: [{lose_member: a}]");
+    assert_eq!(answers.losses[0].held_bytes, 40 * MB);
+}
+
+#[test]
 fn pins_that_do_not_fit_stay_unrepaired() {
     let pins = "{count: 100, size: 10MB, replicas: 2}";
     let loss = repair_onto_spare("bandwidth: 1GB", "bandwidth: 10MB, capacity: 305MB", pins);

@@ -100,6 +100,7 @@ fn member(member: &DescribedMember, bandwidth: u64, transfer: &TransferSettings)
         Some(("name", json!(member.name))),
         Some(("role", json!(member.role))),
         (!member.zone.is_empty()).then(|| ("zone", json!(member.zone))),
+        (!member.host.is_empty()).then(|| ("host", json!(member.host))),
         Some(("weight", json!(member.weight))),
         member.capacity_bytes.map(|bytes| ("capacity", size(bytes))),
         (member.holds != HoldChoice::Auto).then(|| ("holds", json!(member.holds))),

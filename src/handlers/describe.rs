@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::{HoldChoice, Liveness, Member, Role};
 use ipfs_kit_core::ops::{
     self, ClusterDescription, DescribedMember, DescribedPins, Handles, Nothing,
@@ -62,7 +62,13 @@ impl Histogram {
     }
 }
 
-fn described(member: &Member, capacity_bytes: Option<u64>) -> DescribedMember {
+/// Empty unless another member is on the same host.
+fn shared_host(hosts: &BTreeMap<NodeId, &[u8]>, node: NodeId) -> String {
+    let host = hosts.get(&node).filter(|own| hosts.values().filter(|it| it == own).count() > 1);
+    host.map(|it| String::from_utf8_lossy(it).into()).unwrap_or_default()
+}
+
+fn described(member: &Member, host: String, capacity_bytes: Option<u64>) -> DescribedMember {
     DescribedMember {
         name: member.spec.name.clone(),
         role: member.spec.role,
@@ -71,6 +77,7 @@ fn described(member: &Member, capacity_bytes: Option<u64>) -> DescribedMember {
         capacity_bytes,
         holds: if member.may_hold() { member.spec.hold.own() } else { HoldChoice::Never },
         cordoned: member.cordon().is_some(),
+        host,
     }
 }
 
@@ -80,7 +87,9 @@ impl Handles<ops::ClusterDescribe, Caller> for Context {
         let until = Instant::now() + COUNT_WITHIN;
         let look = |state: &ClusterState| {
             let members = state.members().values().filter(|it| it.spec.role != Role::Leecher);
-            let members: Vec<Member> = members.cloned().collect();
+            let hosts = state.hosts();
+            let members =
+                Vec::from_iter(members.map(|it| (it.clone(), shared_host(&hosts, it.id))));
             (members, state.config().cloned().unwrap_or_default())
         };
         let (all, config) = self.linearizable(look).await?;
@@ -93,11 +102,11 @@ impl Handles<ops::ClusterDescribe, Caller> for Context {
             tokio::task::yield_now().await;
         }
         let members: Vec<DescribedMember> = cluster.heard.read(|heard| {
-            let alive = all.iter().filter(|member| member.liveness == Liveness::Alive);
-            let members = alive.map(|member| {
+            let alive = all.iter().filter(|(member, _)| member.liveness == Liveness::Alive);
+            let members = alive.map(|(member, host)| {
                 // A member reports no limit until it has measured its store.
                 let max_bytes = heard.get(&member.id).map(|of| of.usage.max_bytes);
-                described(member, max_bytes.filter(|bytes| *bytes > 0))
+                described(member, host.clone(), max_bytes.filter(|bytes| *bytes > 0))
             });
             members.collect()
         });

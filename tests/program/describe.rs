@@ -12,8 +12,9 @@ async fn a_worker_describes_the_members_settings_and_pins() {
     master.says(&["cluster", "config", "set", "members.repair_grace", "7s"]).await;
     let options = ["--zone", "01", "--storage-max", "3GiB"];
     let worker = place.member_with("007", &master, "worker", &options).await;
-    let has_capacity = |file: &Value| file["members"][1]["capacity"].is_string();
-    master.until(&["cluster", "describe"], has_capacity).await;
+    let has_reported =
+        |file: &Value| ["capacity", "host"].iter().all(|it| file["members"][1][it].is_string());
+    master.until(&["cluster", "describe"], has_reported).await;
     // The first two are between the same powers of two.
     for len in [600, 1_000, 5_000] {
         let path = place.file("file", vec![b'x'; len]);
@@ -25,6 +26,7 @@ async fn a_worker_describes_the_members_settings_and_pins() {
         "name": "007",
         "role": "worker",
         "zone": "01",
+        "host": file["members"][0]["host"],
         "weight": 3,
         "capacity": "3GiB",
         "bandwidth": "1GiB",

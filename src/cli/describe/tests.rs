@@ -15,6 +15,7 @@ fn worker(name: &str, zone: &str) -> DescribedMember {
         capacity_bytes: Some(20 << 30),
         holds: HoldChoice::Auto,
         cordoned: false,
+        host: String::new(),
     }
 }
 
@@ -29,7 +30,7 @@ fn document() -> Document {
             },
             worker("007", "1e3"),
             worker("n1", "no"),
-            DescribedMember { cordoned: true, ..worker("1.10", "01") },
+            DescribedMember { cordoned: true, host: "08".into(), ..worker("1.10", "01") },
         ],
         omitted_members: 1,
         lease_ms: 10_000,

@@ -228,14 +228,19 @@ impl<'a> Fleet<'a> {
             (*node, Space { free_bytes, pending_bytes })
         };
         let spaces: BTreeMap<NodeId, Space> = usage.iter().map(space).collect();
-        let fleet = Self::new(state.members(), |node| {
+        let fleet = Self::with_loads(state, |node| {
             let Load { placed, pending, .. } = state.load_of(node);
             let used = usage.get(&node).map_or(u64::MAX, |usage| usage.used_bytes);
             let complete = at_most(placed.bytes.saturating_sub(pending.bytes), used);
             let pending = spaces.get(&node).map_or(0, |space| space.pending_bytes);
             state.holding_count(node) as u64 + complete.saturating_add(pending) / LOAD_UNIT_BYTES
         });
-        Self { spaces, hosts: state.hosts(), ..fleet }
+        Self { spaces, ..fleet }
+    }
+
+    /// The fleet of a state, with a given [`load`] for each member.
+    pub fn with_loads(state: &'a ClusterState, load: impl Fn(NodeId) -> u64) -> Self {
+        Self { hosts: state.hosts(), ..Self::new(state.members(), load) }
     }
 
     /// A fleet from members and the [`load`] of each.

@@ -43,6 +43,10 @@ pub struct DescribedMember {
     pub holds: HoldChoice,
     /// Whether it keeps its replicas and gets no new ones.
     pub cordoned: bool,
+    /// Its host; empty unless another member shares it.
+    #[serde(default, with = "super::later")]
+    #[schemars(with = "String")]
+    pub host: String,
 }
 
 /// Pins with the same number of replicas, whose sizes are between the same two powers of two.
