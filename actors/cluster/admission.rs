@@ -12,6 +12,7 @@ use ipfs_kit_core::id::{ClusterId, PeerKey};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::{Member, MemberSpec, Role};
 use ipfs_kit_core::proto::{JoinReply, JoinRequest};
+use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::state::ClusterState;
 
 use crate::cluster::coordination::{
@@ -67,6 +68,12 @@ impl Admissions {
                     format!("its secret does not admit this {}", spec.role),
                 ));
             }
+            // It would get its old number, without the log and the vote that belong to it.
+            SeedRequest::Join { only: None, .. } if self.has_run(from) => {
+                let reason =
+                    "it has a member's key but not its state; restore or empty its whole volume";
+                return SeedReply::Decided(refused(Code::Identity, reason.into()));
+            }
             SeedRequest::Join { spec, only } => {
                 // The cluster may have no quorum without it.
                 let is_founder =
@@ -83,6 +90,16 @@ impl Admissions {
         let known =
             self.outlook.view.read(|view| KnownCluster::of(self.cluster, view.members().values()));
         SeedReply::Member { known, has_quorum: self.outlook.check_quorum().is_ok(), reason }
+    }
+
+    /// A member reports its host when it first starts.
+    fn has_run(&self, key: PeerKey) -> bool {
+        self.outlook.view.read(|view| {
+            let member = view.members().values().find(|it| it.spec.key == key);
+            member.is_some_and(|it| {
+                view.records().get(TableId::HOSTS, &it.id.0.to_string()).is_some()
+            })
+        })
     }
 
     /// The error says why the node has to ask again.

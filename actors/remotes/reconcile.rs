@@ -289,7 +289,8 @@ async fn pin_adopted(
     let consensus = service.ctx.consensus();
     consensus.state.read(|state| {
         roots.retain(|root| {
-            claim::remote_deadlines(&state.claims(root)).get(&remote.name) != Some(&u64::MAX)
+            claim::remote_deadlines(&state.claims(root)).get(&(remote.name.clone(), false))
+                != Some(&u64::MAX)
         });
     });
     service.of(remote).adopted.write(|adopted| adopted.extend(roots.iter().cloned()));

@@ -1,6 +1,6 @@
 //! `node scale`: the steps before and after an orchestrator stops the last members of a numbered set.
 
-use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::io::Write;
 use std::time::Duration;
 
@@ -26,13 +26,10 @@ pub async fn run<W: Write>(session: &mut Session<W>, sets: &[String], remove: bo
     })?;
     session.client = session.client.clone().patient(RETRY_FOR);
     let ordinal = |it: &NodeInfo, prefix: &str| it.name.strip_prefix(prefix)?.parse().ok();
-    let list = async |session: &Session<W>| {
-        let members = session.client.run::<ops::NodeLs>(&Nothing {}).await?.items.into_iter();
-        let goes =
-            |it: &NodeInfo| sets.iter().any(|(prefix, count)| ordinal(it, prefix) >= Some(*count));
-        Ok::<(Vec<_>, Vec<_>), CliError>(members.partition(goes))
-    };
-    let (mut surplus, staying) = list(session).await?;
+    let goes =
+        |it: &NodeInfo| sets.iter().any(|(prefix, count)| ordinal(it, prefix) >= Some(*count));
+    let members = session.client.run::<ops::NodeLs>(&Nothing {}).await?.items;
+    let (mut surplus, staying): (Vec<_>, Vec<_>) = members.into_iter().partition(goes);
     let unmatched = sets.iter().filter(|(prefix, _)| {
         surplus.iter().chain(&staying).all(|it| ordinal(it, prefix).is_none())
     });
@@ -65,17 +62,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, sets: &[String], remove: bo
         session.confirm(&format!("These members will be {what}: {names}."), "scale").await?;
     }
     if remove {
-        let (mut progress, mut left, mut retired) =
-            (session.progress("removing", None), surplus.clone(), BTreeSet::new());
-        while let Some(first) = left.first() {
-            progress.stage(format!("waiting for {}", whom(first)));
-            for member in left.iter().filter(|it| it.away || it.liveness == Liveness::Lost) {
-                if retired.insert(member.node) {
-                    session.client.run::<ops::NodeRetire>(&request(member)).await?;
-                }
-            }
-            tokio::time::sleep(POLL).await;
-            left = list(session).await?.0;
+        for member in &surplus {
+            unless_removed(retire_once_down(session, member).await)?;
+        }
+        for member in &surplus {
+            unless_removed(until_removed(session, member).await)?;
         }
     } else {
         drain(session, &surplus).await?;
@@ -99,36 +90,80 @@ fn request(member: &NodeInfo) -> NodeRequest {
 async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(), CliError> {
     let client = &session.client;
     for member in surplus {
-        client.run::<ops::NodeDrain>(&request(member)).await?;
+        unless_removed(client.run::<ops::NodeDrain>(&request(member)).await)?;
     }
-    'members: for member in surplus {
-        let moving = loop {
-            // A lost member keeps its assignments, and `--remove` waits for its repair.
-            if client.run::<ops::NodeShow>(&request(member)).await?.liveness == Liveness::Lost {
-                continue 'members;
-            }
-            if let (moving, false) =
-                moves::until_moved(session, &request(member), Some(RETRY_FOR)).await?
-            {
-                break moving;
-            }
-        };
-        if moving.pins > 0 {
+    for member in surplus {
+        if let Some(error) = unless_removed(until_empty(session, member).await)?.flatten() {
             for member in surplus.iter().filter(|it| it.cordon.is_none()) {
-                client.run::<ops::NodeUncordon>(&request(member)).await?;
+                unless_removed(client.run::<ops::NodeUncordon>(&request(member)).await)?;
             }
-            return Err(moves::stuck(member, &moving).hint(
+            return Err(error.hint(
                 "the drain was cancelled; keep more members, or pin or publish with fewer replicas",
             ));
         }
     }
-    for member in surplus.iter().filter(|it| it.role == Role::Master) {
-        client
-            .run::<ops::NodeRole>(&NodeRoleRequest {
-                node: member.peer.clone(),
-                role: Role::Worker,
-            })
-            .await?;
+    for member in surplus {
+        let now = unless_removed(client.run::<ops::NodeShow>(&request(member)).await)?;
+        if now.is_some_and(|it| it.role == Role::Master) {
+            let request = NodeRoleRequest { node: member.peer.clone(), role: Role::Worker };
+            client.run::<ops::NodeRole>(&request).await?;
+        }
     }
     Ok(())
+}
+
+/// Waits until others have a drained member's replicas, or returns why they cannot.
+async fn until_empty<W: Write>(
+    session: &Session<W>,
+    member: &NodeInfo,
+) -> Result<Option<CliError>, CliError> {
+    let (client, request, mut is_retired) = (&session.client, request(member), false);
+    loop {
+        // A lost member keeps its replicas until it is retired.
+        if !is_retired && client.run::<ops::NodeShow>(&request).await?.liveness == Liveness::Lost {
+            client.run::<ops::NodeRetire>(&request).await?;
+            is_retired = true;
+        }
+        if let (moving, false) = moves::until_moved(session, &request, Some(RETRY_FOR)).await? {
+            return Ok((moving.pins > 0).then(|| moves::stuck(member, &moving)));
+        }
+    }
+}
+
+async fn retire_once_down<W: Write>(
+    session: &Session<W>,
+    member: &NodeInfo,
+) -> Result<NodeInfo, CliError> {
+    let mut progress = session.progress("removing", None);
+    progress.stage(format!("waiting for {} to stop", whom(member)));
+    loop {
+        let now = session.client.run::<ops::NodeShow>(&request(member)).await?;
+        if now.away || now.liveness == Liveness::Lost {
+            return Ok(session.client.run::<ops::NodeRetire>(&request(member)).await?);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Ends with `E_NOT_FOUND` once a retired member is gone.
+async fn until_removed<W: Write>(
+    session: &Session<W>,
+    member: &NodeInfo,
+) -> Result<Infallible, CliError> {
+    let (moving, _) = moves::until_moved(session, &request(member), None).await?;
+    if moving.pins > 0 {
+        return Err(moves::stuck(member, &moving).hint("keep its volume, and start it again"));
+    }
+    loop {
+        session.client.run::<ops::NodeShow>(&request(member)).await?;
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// A retired member is removed as soon as it is empty.
+fn unless_removed<T>(result: Result<T, impl Into<CliError>>) -> Result<Option<T>, CliError> {
+    match result.map_err(Into::into) {
+        Err(error) if error.code() == Code::NotFound => Ok(None),
+        result => result.map(Some),
+    }
 }

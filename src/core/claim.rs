@@ -89,12 +89,14 @@ pub(crate) fn join(claim: &mut Claim, other: &Claim) {
 }
 
 /// Until when users want a root on each remote, in milliseconds; `u64::MAX` is for ever. Claims that the cluster
-/// removes by itself do not count.
-pub fn remote_deadlines(claims: &[Claim]) -> BTreeMap<String, u64> {
+/// removes by itself do not count, except the versions of sites, which are listed separately under `true`.
+pub fn remote_deadlines(claims: &[Claim]) -> BTreeMap<(String, bool), u64> {
     let mut deadlines = BTreeMap::new();
-    for claim in claims.iter().filter(|it| it.owner != Owner::Files && !it.source.is_automatic()) {
+    let counts =
+        |it: &&Claim| it.owner != Owner::Files && (!it.source.is_automatic() || it.keeps_site());
+    for claim in claims.iter().filter(counts) {
         for remote in claim.remotes() {
-            let latest = deadlines.entry(remote.to_owned()).or_default();
+            let latest = deadlines.entry((remote.to_owned(), claim.keeps_site())).or_default();
             *latest = claim.expires_ms.unwrap_or(u64::MAX).max(*latest);
         }
     }

@@ -90,6 +90,14 @@ impl Handles<ops::PinUpdate, Caller> for Context {
     async fn handle(&self, request: PinUpdateRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let PinUpdateRequest { from, to, name, new_name, expires_in_ms, unpin, source } = request;
         let old = claim_to_update(self, &from, name, source, caller).await?;
+        // The removal would be refused only after the new claim was made.
+        if unpin && old.claim.source() == Source::Site && old.claim.expires_ms.is_none() {
+            return Err(failure(
+                Code::Conflict,
+                format!("{from} is a version of the {}", old.claim.name),
+            )
+            .hint("publish a new version instead"));
+        }
         let mut new = PinAddRequest { cid: to, expires_in_ms, ..old.request() };
         new.name = new_name.unwrap_or(new.name);
         new.expires_ms.take_if(|_| expires_in_ms.is_some());

@@ -250,6 +250,9 @@ pub enum Audit {
     /// Likewise, and it changes data outside the log, so that any failure may have left a change.
     #[serde(rename = "audited")]
     External,
+    /// It does, with only the request's `name`, because the rest is secret.
+    #[serde(rename = "audited")]
+    NameOnly,
     /// It does not.
     Off,
 }

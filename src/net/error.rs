@@ -101,7 +101,7 @@ pub enum RegistryError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HelloError {
     /// The ends belong to different clusters; a retry can't help.
-    #[error("the peer belongs to another cluster")]
+    #[error("the peer belongs to another cluster, or has not joined yet")]
     ForeignCluster {
         /// The peer's cluster, where it is known (the end that refuses knows it).
         theirs: Option<ClusterId>,

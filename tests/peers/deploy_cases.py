@@ -1,9 +1,11 @@
 """The cases of deploy.sh."""
 
+import json
 import os
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -100,6 +102,14 @@ def the_image_runs_a_node_without_root(network):
     assert "Read-only" in node.error("ipfs-kit", "man", "/etc/ipfs-kit/members")
 
 
+def defaults_follow_the_memory_limit(network):
+    """The limit is a file that hides the real cgroups in a mount namespace."""
+    script = 'at=$(findmnt -nft cgroup2 -o TARGET); mount -t tmpfs none "$at"; echo "$0" >"$at/memory.max"; exec "$@"'
+    show = [network.options.program, "--folder", network.path(), "--output=json", "config", "show"]
+    settings = json.loads(subprocess.check_output(["unshare", "--mount", "sh", "-ec", script, str(256 << 20), *show]))
+    assert {it["key"]: it["value"] for it in settings}["cache.max"] == "32MiB"
+
+
 def compose_forms_a_cluster_and_restarts(network):
     with Compose(network) as cluster:
         cluster.up()
@@ -183,6 +193,7 @@ def the_chart_scales_masters_and_refuses_to_lose_data(network):
 
 CASES = [
     the_image_runs_a_node_without_root,
+    defaults_follow_the_memory_limit,
     compose_forms_a_cluster_and_restarts,
     the_chart_survives_restarts_wiped_volumes_and_scaling,
     the_chart_scales_masters_and_refuses_to_lose_data,

@@ -77,6 +77,9 @@ async fn a_key_moves_to_the_masters_and_is_in_no_backup() {
     let id = line(&worker, &["key", "gen", "old"]).await;
     let site = publish(&place, &worker, "one", &["--key", "old"]).await;
     assert_eq!(site["id"], id);
+    let audit =
+        master.until(&["audit", "ls"], |it| it.to_string().contains("site.key.import")).await;
+    assert!(!audit.to_string().contains("CAESQ"), "the log has the key: {audit}");
     assert!(!worker.says(&["key", "ls"]).await.contains(&id));
     assert!(worker.run(&["site", "key", "export", "www"]).await.stderr.contains("only masters"));
     master.says(&["site", "key", "export", "www"]).await;

@@ -4,9 +4,11 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::harness::{Node, Place, add, free_address, kit, mode_of, read, set_mode, text, voters};
+use crate::harness::{
+    Node, Place, add, free_address, kit, line, mode_of, read, set_mode, text, voters,
+};
 
-/// Members whose names begin with `m` are masters.
+/// Members whose names begin with `m` are masters, with `w` workers, and others leechers.
 struct Fleet {
     place: Place,
     names: &'static [&'static str],
@@ -31,8 +33,11 @@ impl Fleet {
             (self.names[at], ["workers", "masters"].map(|it| self.place.path(it)));
         let count = self.names.iter().filter(|it| it.starts_with('m')).count();
         let (seeds, count) = (self.addrs[..count].join(","), count.to_string());
-        let (role, masters) =
-            if name.starts_with('m') { ("master", text(&masters)) } else { ("worker", "") };
+        let (role, masters) = match &name[..1] {
+            "m" => ("master", text(&masters)),
+            "w" => ("worker", ""),
+            _ => ("leecher", ""),
+        };
         let settings = [
             ("IPFS_KIT_NAME", name),
             ("IPFS_KIT_ROLE", role),
@@ -168,6 +173,74 @@ async fn a_volume_that_failed_to_mount_or_was_scaled_away_comes_back() {
     assert_eq!(fleet.is_whole(&back).await[2], 6);
     master.says(&["--yes", "node", "rm", "w1"]).await;
     assert!(back.ended().await.1.contains("E_IDENTITY"));
+}
+
+#[tokio::test]
+async fn a_wiped_leecher_keeps_its_files_and_pins() {
+    let fleet = Fleet::new(&["m0", "w0", "app"]).await;
+    let mut nodes = fleet.start().await;
+    let root = add(&nodes[2], &fleet.place.file("a", "own"), &[]).await;
+    nodes[2].says(&["files", "cp", &format!("/ipfs/{root}"), "/a"]).await;
+    fleet.wipe(&mut nodes, 2).await;
+    assert_eq!(fleet.is_whole(&nodes[2]).await[2], 4);
+    nodes[2].says(&["files", "mv", "/a", "/b"]).await;
+    nodes[2].says(&["pin", "rm", &root]).await;
+    assert_eq!(nodes[2].says(&["files", "read", "/b"]).await, "own");
+}
+
+#[tokio::test]
+async fn a_follow_that_names_a_wiped_member_goes_on() {
+    let fleet = Fleet::new(&["m0", "w0", "w1"]).await;
+    let mut nodes = fleet.start().await;
+    let old = add(&nodes[0], &fleet.place.file("a", "old"), &[]).await;
+    let new = add(&nodes[0], &fleet.place.file("a", "new"), &[]).await;
+    let path = format!("/ipns/{}", line(&nodes[0], &["key", "gen", "k"]).await);
+    nodes[0].says(&["name", "publish", "--key=k", &old]).await;
+    nodes[0].says(&["pin", "add", &path, "--follow", "--on=w1", "--replicas=1"]).await;
+    fleet.wipe(&mut nodes, 2).await;
+    fleet.is_whole(&nodes[2]).await;
+    nodes[0].says(&["name", "publish", "--key=k", &new]).await;
+    nodes[0].until(&["pin", "follows"], |it| it[0]["current"] == new).await;
+}
+
+#[tokio::test]
+async fn a_lost_member_is_scaled_away_only_if_others_can_hold_its_pins() {
+    let fleet = Fleet::new(&["m0", "w0", "w1"]).await;
+    let mut nodes = fleet.start().await;
+    let root = add(&nodes[0], &fleet.place.file("a", "a"), &["--replicas", "2"]).await;
+    nodes.remove(2).kill().await;
+    nodes[0].until(&["node", "show", "w1"], |it| it["liveness"] == "lost").await;
+    let scale = ["--yes", "node", "scale", "w", "1", "--remove"];
+    for step in [&scale[..5], &scale] {
+        let refused = nodes[0].run(step).await;
+        assert!(!refused.status.success() && refused.stderr.contains(&root), "{refused:?}");
+    }
+    nodes[0].says(&["pin", "set", &root, "--replicas", "1"]).await;
+    for step in [&scale[..5], &scale] {
+        nodes[0].says(step).await;
+    }
+    assert_eq!(nodes[0].json(&["node", "ls"]).await.as_array().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_master_that_kept_only_its_key_does_not_vote_again() {
+    let fleet = Fleet::new(&["m0", "m1", "m2"]).await;
+    let mut nodes = fleet.start().await;
+    nodes[0]
+        .until(&["cluster", "describe"], |it| {
+            (0..3).all(|at| it["members"][at]["host"].is_string())
+        })
+        .await;
+    let volume = nodes.remove(2).folder_after_kill().await;
+    for path in fs::read_dir(volume).unwrap().map(|it| it.unwrap().path()) {
+        if !["identity.key", "version", "api.token", "config.yaml"]
+            .iter()
+            .any(|it| path.ends_with(it))
+        {
+            fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path)).unwrap();
+        }
+    }
+    fleet.spawn(2, &[]).has_written("a member's key but not its state").await;
 }
 
 #[tokio::test]

@@ -134,6 +134,26 @@ fn an_archived_pin_is_read_with_and_without_credentials_and_restored() {
 }
 
 #[test]
+fn a_site_rolls_back_to_an_archived_version() {
+    play_scene(451, async |stage| {
+        begin(stage, 0).await?;
+        let old = add(stage, Content::small(451, 0), 2).await?;
+        for root in [old.clone(), add(stage, Content::small(451, 1), 2).await?] {
+            until_held(stage, &root, 2).await?;
+            let request =
+                ops::SitePublishRequest { name: "www".into(), root, keep: None, lifetime_ms: None };
+            ask::<ops::SitePublish>(stage, request).await?;
+        }
+        ask::<PinArchive>(stage, PinArchiveRequest { cid: old.clone(), remote: None }).await?;
+        until_held(stage, &old, 0).await?;
+        let request = ops::SiteRollbackRequest { name: "www".into(), root: old.clone() };
+        assert_eq!(ask::<ops::SiteRollback>(stage, request).await?.versions[0].root, old);
+        until_collected(stage, &old).await?;
+        client::read_back(stage, LEECHER, &old).await
+    });
+}
+
+#[test]
 fn a_pin_whose_holders_are_all_lost_is_repaired_from_the_remote() {
     play_scene(452, async |stage| {
         let remote = begin(stage, 0).await?;

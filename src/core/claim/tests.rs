@@ -42,3 +42,11 @@ fn claims_on_the_same_place_ask_for_the_most_of_it_and_others_for_theirs() {
     assert_eq!(wanted, expected.map(|(place, min, max)| (place.to_owned(), min, max)));
     assert_eq!(placements(claims[..1].iter()), []);
 }
+
+#[test]
+fn publishing_extends_a_remote_copy_and_hides_no_users_deadline() {
+    let mut claims =
+        [claim(0, (1, 1), Some(10)), Claim { source: Source::Site, ..claim(1, (1, 1), None) }];
+    claims.iter_mut().for_each(|it| marks::toggle(&mut it.metadata, "s3", true));
+    assert_eq!(Vec::from_iter(remote_deadlines(&claims).into_values()), [10, u64::MAX]);
+}

@@ -43,7 +43,7 @@ struct Root {
     pin: Pin,
     placements: Vec<Placement>,
     /// See [`claim::remote_deadlines`].
-    deadlines: BTreeMap<String, u64>,
+    deadlines: BTreeMap<(String, bool), u64>,
 }
 
 impl Claimed {
@@ -324,7 +324,7 @@ impl ClusterState {
         self.claims.put(slot, claims);
     }
 
-    /// Changes each claim on a root, but not its owner.
+    /// Changes each claim on a root.
     pub(super) fn edit_claims(
         &mut self,
         cid: &Cid,
@@ -337,7 +337,9 @@ impl ClusterState {
             if is_indexed {
                 self.claims.unindex(cid, claim);
             }
+            self.claims.discount(claim.owner, root.pin.spec.size_bytes);
             edit(claim);
+            self.claims.count(claim.owner, root.pin.spec.size_bytes);
             if is_indexed {
                 self.claims.index(cid, claim);
             }
@@ -361,10 +363,9 @@ impl ClusterState {
             // Older masters could not load a state with any other source.
             claims.iter_mut().for_each(|claim| claim.source = claim.implied_source());
         }
-        for (remote, until_ms) in claim::remote_deadlines(&claims) {
-            if deadlines.get(&remote) < Some(&until_ms) && self.level().has(Feature::CheckedCopies)
-            {
-                self.remotes.extend(&remote, cid, self.index);
+        for (key, until_ms) in claim::remote_deadlines(&claims) {
+            if deadlines.get(&key) < Some(&until_ms) && self.level().has(Feature::CheckedCopies) {
+                self.remotes.extend(&key.0, cid, self.index);
             }
         }
         let is_moved = claim::placements(claims.iter()) != placements;

@@ -3,13 +3,13 @@
 //! A *retired* member is one that is not expected back. It is lost and drained, and has no vote. It is removed only when
 //! others have all its replicas, because its volume may merely have failed to mount.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::ClusterState;
 use super::apply::Executed;
 use super::judge::check_spec;
-use super::{Claimed, ClusterState};
 use crate::cluster::delta::Change;
 use crate::command::{MemberOp, Op, Outcome, Refusal};
 use crate::id::{NodeId, PeerKey};
@@ -18,6 +18,7 @@ use crate::limits;
 use crate::member::{Cordon, Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::records::{TableId, Write};
 
+mod succession;
 #[cfg(test)]
 mod tests;
 
@@ -122,33 +123,16 @@ impl ClusterState {
         self.removed.remove(&spec.key);
         let outcome = self.admit(spec, RaftStanding::None, out)?;
         if let (Some(old), Outcome::Admitted { node, .. }) = (replaces, &outcome) {
-            self.move_constraints(old.id, *node, out);
+            self.hand_over(old.id, *node, out)?;
         }
         Ok(outcome)
     }
 
-    /// Claims that ask for a replica on one member ask for it on its successor.
-    fn move_constraints(&mut self, from: NodeId, to: NodeId, out: &mut Vec<Change>) {
-        let bound = self.claims.roots.iter().filter(|(_, claimed)| match claimed {
-            Claimed::Once { constraint, .. } => {
-                constraint.as_ref().is_some_and(|it| it.nodes.contains(&from))
-            }
-            Claimed::Often(claims) => claims.iter().any(|it| it.constraint.nodes.contains(&from)),
-        });
-        // By CID, because slots differ between masters.
-        for root in
-            BTreeSet::from_iter(bound.filter_map(|(slot, _)| Some(self.pins.at(*slot)?.cid())))
-        {
-            self.edit_claims(&root, out, |claim| {
-                if claim.constraint.nodes.remove(&from) {
-                    claim.constraint.nodes.insert(to);
-                }
-            });
-        }
-    }
-
     fn retire(&mut self, old: &Member, name: String, out: &mut Vec<Change>) -> Executed {
-        self.write_records(TableId::RETIRED, &[retirement(old)], out)?;
+        // The row has its role and name from before the first retirement.
+        if !self.was_retired(&old.spec.key) {
+            self.write_records(TableId::RETIRED, &[retirement(old)], out)?;
+        }
         self.set_liveness(old.id, Liveness::Lost, out)?;
         self.edit_member(old.id, out, |member| {
             member.spec.name = name;
@@ -157,21 +141,26 @@ impl ClusterState {
         })
     }
 
-    /// If a retired member is back with replicas and the one that took its name is lost, they change places again.
+    /// The retired members whose place this one has taken, the oldest first.
+    fn predecessors<'a>(&'a self, new: &'a Member) -> impl Iterator<Item = &'a Member> {
+        self.members.values().filter(move |old| {
+            let row = || self.records().get(TableId::RETIRED, &old.spec.key.to_string());
+            old.id != new.id
+                && self.is_retired(old.id)
+                && row().is_some_and(|it| it.value == place_of(new))
+        })
+    }
+
+    /// If a retired member is back and the one that took its name is lost, they change places again.
     pub(super) fn reinstate_returned(&mut self, out: &mut Vec<Change>) -> Executed {
-        let is_back = |it: &&Member| {
-            it.is_present() && self.is_retired(it.id) && self.holding_count(it.id) > 0
-        };
-        let pair = self.members.values().filter(is_back).find_map(|old| {
-            let former = &self.records().get(TableId::RETIRED, &old.spec.key.to_string())?.value;
-            let new =
-                self.members.values().find(|it| !it.is_present() && place_of(it) == *former)?;
-            Some((old.id, new.clone()))
+        let mut lost = self.members.values().filter(|it| !it.is_present());
+        let pair = lost.find_map(|new| {
+            Some((self.predecessors(new).find(|it| it.is_present())?.id, new.clone()))
         });
         let Some((old, new)) = pair else { return self.done() };
         self.retire(&new, retired_name(&new.spec.name, new.id), out)?;
         self.cordon(old, None, out)?;
-        self.move_constraints(new.id, old, out);
+        self.hand_over(new.id, old, out)?;
         self.edit_member(old, out, |it| {
             (it.spec.name, it.spec.role) = (new.spec.name, new.spec.role)
         })
@@ -179,6 +168,10 @@ impl ClusterState {
 
     /// An operator's removal is final, also of a retired member.
     pub(super) fn expel(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
+        let predecessor = self.predecessors(self.member(node)?).next().map(|it| it.id);
+        if let Some(old) = predecessor {
+            self.hand_over(node, old, out)?;
+        }
         self.remove_record(TableId::RETIRED, self.member(node)?.spec.key.to_string(), out)?;
         self.remove_member(node, out)
     }

@@ -228,6 +228,23 @@ impl ClusterState {
         self.done()
     }
 
+    /// Keeps the remote copies of a renamed namespace. They are pending until they have a marker with the new name.
+    pub(super) fn inherit_copies(
+        &mut self,
+        from: &str,
+        to: &str,
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        for remote in Vec::from_iter(self.remotes.all().map(|it| it.remote().clone())) {
+            let Progress { stored, pending } = Progress::read(self.records(), &remote.prefix, from);
+            if let Some(marker) = stored.or(pending) {
+                let pending = Some(Marker { namespace: to.to_owned(), ..marker });
+                self.set_progress(&remote, to, &Progress { stored: None, pending }, out)?;
+            }
+        }
+        self.done()
+    }
+
     /// Replaces a removed leecher's namespace with pins of the cluster: its root, and those that remotes keep for it.
     pub(super) fn pin_orphaned_files(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
         let key = files::key(Owner::Node(node));

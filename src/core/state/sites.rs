@@ -1,4 +1,4 @@
-//! Applies changes of sites. A name never points to a version that lacks its claim or its replicas.
+//! Applies changes of sites. A name never points to a version that lacks its claim or its content.
 
 use super::ClusterState;
 use super::apply::Executed;
@@ -70,25 +70,38 @@ impl ClusterState {
         }
         let claim =
             publisher.zip(site.root()).map(|(owner, root)| self.plan_site_claim(name, owner, root));
-        Ok((edits, claim.transpose()?))
+        Ok((edits, claim.transpose()?.flatten()))
     }
 
     /// The options come from the publisher's pending claim, else from the site's own, else from another of the publisher's.
-    fn plan_site_claim(&self, site: &str, publisher: Owner, root: &Cid) -> Result<Upsert, Refusal> {
+    /// An archived version keeps its claim, and is read from its remote.
+    fn plan_site_claim(
+        &self,
+        site: &str,
+        publisher: Owner,
+        root: &Cid,
+    ) -> Result<Option<Upsert>, Refusal> {
         let not_pinned = || Refusal::NotPinned { cid: root.clone() };
         let pin = self.pins.get(root).ok_or_else(not_pinned)?.read();
         let (name, pending) = (site_claim_name(site), pending_claim_name(site));
         let rank = |it: &Claim| {
             [
-                is_called(it, publisher, &pending),
+                is_called(it, publisher, &pending) && !it.is_archived(),
                 is_called(it, Owner::Cluster, &name),
+                it.owner == publisher && !it.is_archived(),
                 it.owner == publisher,
             ]
         };
         let claims =
             self.claims(root).into_iter().filter(|it| !it.is_direct() && rank(it).contains(&true));
-        let Claim { metadata, replicas_min, replicas_max, constraint, .. } =
-            claims.max_by_key(rank).ok_or_else(not_pinned)?;
+        let model = claims.max_by_key(rank).ok_or_else(not_pinned)?;
+        if model.is_archived() {
+            let reason = format!("{root} is archived; restore the pin before publishing it");
+            return is_called(&model, Owner::Cluster, &name)
+                .then_some(None)
+                .ok_or(Refusal::Config { reason });
+        }
+        let Claim { metadata, replicas_min, replicas_max, constraint, .. } = model;
         let present = pin
             .pinned_on()
             .filter(|node| self.members.get(node).is_some_and(Member::is_present))
@@ -109,7 +122,7 @@ impl ClusterState {
         };
         let claim = PlacedClaim { placed: Placed { spec, holders: Vec::new() }, constraint };
         let upsert = Upsert { source: Source::Site, claim, replaces: None };
-        self.judge_upsert(Owner::Cluster, &upsert).map(|()| upsert)
+        self.judge_upsert(Owner::Cluster, &upsert).map(|()| Some(upsert))
     }
 
     pub(super) fn change_site(&mut self, change: &SiteChange, out: &mut Vec<Change>) -> Executed {

@@ -45,6 +45,7 @@ type ToJson = fn(&dyn Any) -> Option<serde_json::Result<Vec<u8>>>;
 const fn audited_as<O: Operation>() -> Option<ToJson> {
     match O::INFO.audit {
         Audit::Audited | Audit::External => Some(to_json::<O::Request>),
+        Audit::NameOnly => Some(name_to_json::<O::Request>),
         Audit::Off => None,
     }
 }
@@ -217,6 +218,11 @@ fn from_json<T: DeserializeOwned + Send + 'static>(json: &[u8]) -> serde_json::R
 
 fn to_json<T: Serialize + 'static>(value: &dyn Any) -> Option<serde_json::Result<Vec<u8>>> {
     value.downcast_ref::<T>().map(serde_json::to_vec)
+}
+
+fn name_to_json<T: Serialize + 'static>(value: &dyn Any) -> Option<serde_json::Result<Vec<u8>>> {
+    let whole = serde_json::to_value(value.downcast_ref::<T>()?);
+    Some(whole.and_then(|it| serde_json::to_vec(&serde_json::json!({"name": it["name"]}))))
 }
 
 fn from_wire<T: DeserializeOwned + Send + 'static>(packed: &[u8]) -> Result<Erased, codec::Error> {

@@ -58,8 +58,8 @@ fn a_replaced_member_keeps_the_last_replica_and_only_it_may_return() {
 #[test]
 fn a_volume_that_returns_gets_its_place_back_once_its_replacement_is_lost() {
     let mut world = world();
-    world.pin(1, (1, 1), &[2]);
     world.run(Op::Member(world.state.plan_admission(&wiped(2), Role::Worker, |_| true).unwrap()));
+    world.run(Op::Member(MemberOp::Retire(Box::new(world.state.members[&NodeId(2)].clone()))));
     world.set_liveness(2, Liveness::Alive);
     assert!(world.state.is_retired(NodeId(2)));
     world.set_liveness(4, Liveness::Lost);

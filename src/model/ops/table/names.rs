@@ -60,7 +60,7 @@ macro_rules! rows {
                 SiteKeyExport = "site.key.export" [Everyone, Ipfs, Leader] Admin + Audited @ Sites:
                     KeyExportRequest => KeyExported, KEY;
                 /// give the cluster the private key of a new or restored site
-                SiteKeyImport = "site.key.import" [Everyone, Ipfs, Leader] Admin @ Sites:
+                SiteKeyImport = "site.key.import" [Everyone, Ipfs, Leader] Admin + NameOnly @ Sites:
                     KeyImportRequest => SiteInfo, r#"{"name":"site","key":"CAESQA=="}"#;
                 /// list sites with their versions
                 SiteLs = "site.ls" [Everyone, Ipfs, Master] Admin @ Sites:
