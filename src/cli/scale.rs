@@ -97,9 +97,7 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
             for member in surplus.iter().filter(|it| it.cordon.is_none()) {
                 unless_removed(client.run::<ops::NodeUncordon>(&request(member)).await)?;
             }
-            return Err(error.hint(
-                "the drain was cancelled; keep more members, or pin or publish with fewer replicas",
-            ));
+            return Err(error);
         }
     }
     for member in surplus {
@@ -122,10 +120,21 @@ async fn until_empty<W: Write>(
         // A lost member keeps its replicas until it is retired.
         if !is_retired && client.run::<ops::NodeShow>(&request).await?.liveness == Liveness::Lost {
             client.run::<ops::NodeRetire>(&request).await?;
+            session
+                .say(&format!("{} is lost; waiting until others have its replicas", member.name));
             is_retired = true;
         }
         if let (moving, false) = moves::until_moved(session, &request, Some(RETRY_FOR)).await? {
-            return Ok((moving.pins > 0).then(|| moves::stuck(member, &moving)));
+            let now = client.run::<ops::NodeShow>(&request).await?;
+            let hint = match now.away || now.liveness == Liveness::Lost {
+                true => {
+                    "the drain was cancelled; start the member again, as it may have the last replica"
+                }
+                false => {
+                    "the drain was cancelled; keep more members, or pin or publish with fewer replicas"
+                }
+            };
+            return Ok((moving.pins > 0).then(|| moves::stuck(&now, &moving).hint(hint)));
         }
     }
 }

@@ -208,6 +208,7 @@ async fn a_lost_member_is_scaled_away_only_if_others_can_hold_its_pins() {
     let fleet = Fleet::new(&["m0", "w0", "w1"]).await;
     let mut nodes = fleet.start().await;
     let root = add(&nodes[0], &fleet.place.file("a", "a"), &["--replicas", "2"]).await;
+    nodes[0].says(&["cluster", "config", "set", "members.repair_grace", "2s"]).await;
     nodes.remove(2).kill().await;
     nodes[0].until(&["node", "show", "w1"], |it| it["liveness"] == "lost").await;
     let scale = ["--yes", "node", "scale", "w", "1", "--remove"];
@@ -220,6 +221,18 @@ async fn a_lost_member_is_scaled_away_only_if_others_can_hold_its_pins() {
         nodes[0].says(step).await;
     }
     assert_eq!(nodes[0].json(&["node", "ls"]).await.as_array().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_member_that_was_lost_and_drained_before_it_was_retired_is_removed() {
+    let fleet = Fleet::new(&["m0", "w0", "w1"]).await;
+    let mut nodes = fleet.start().await;
+    nodes[0].says(&["cluster", "config", "set", "members.repair_grace", "2s"]).await;
+    nodes[0].says(&["--yes", "node", "scale", "w", "1"]).await;
+    nodes.remove(2).kill().await;
+    nodes[0].until(&["node", "show", "w1"], |it| it["liveness"] == "lost").await;
+    nodes[0].says(&["--yes", "node", "retire", "w1"]).await;
+    nodes[0].until(&["node", "ls"], |it| it.get(2).is_none()).await;
 }
 
 #[tokio::test]
@@ -240,7 +253,10 @@ async fn a_master_that_kept_only_its_key_does_not_vote_again() {
             fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path)).unwrap();
         }
     }
-    fleet.spawn(2, &[]).has_written("a member's key but not its state").await;
+    fleet
+        .spawn(2, &[("IPFS_KIT_API_LISTEN", "127.0.0.1:0")])
+        .has_written("a member's key but not its state")
+        .await;
 }
 
 #[tokio::test]

@@ -20,6 +20,7 @@ use crate::id::{Cid, NodeId};
 use crate::member::{Liveness, RaftStanding};
 use crate::pin::{Pin, SharedPin};
 use crate::proto::Usage;
+use crate::records::TableId;
 use crate::replicas::placement::Fleet;
 use crate::setting::SettingKey;
 use crate::state::ClusterState;
@@ -159,6 +160,15 @@ impl Planner {
                         self.note_member(edit.key, state);
                     }
                     Change::Setting(edit) if edit.key == SettingKey::Restored => self.look_at_all(),
+                    // Retiring a member that is lost and drained already changes only this table.
+                    Change::Setting(edit)
+                        if matches!(edit.key, SettingKey::Record(TableId::RETIRED, _)) =>
+                    {
+                        only_pins = false;
+                        for node in state.members().keys().filter(|it| state.is_retired(**it)) {
+                            self.note_member(*node, state);
+                        }
+                    }
                     Change::Setting(_) => {}
                 }
             }
