@@ -133,23 +133,48 @@ fn an_archived_pin_is_read_with_and_without_credentials_and_restored() {
     });
 }
 
+/// Publishes two versions and archives the first; returns the request that rolls back to it.
+async fn archive_a_version(stage: &mut Stage) -> Result<ops::SiteRollbackRequest, Broken> {
+    let old = add(stage, Content::small(451, 0), 2).await?;
+    for root in [old.clone(), add(stage, Content::small(451, 1), 2).await?] {
+        until_held(stage, &root, 2).await?;
+        let request =
+            ops::SitePublishRequest { name: "www".into(), root, keep: None, lifetime_ms: None };
+        ask::<ops::SitePublish>(stage, request).await?;
+    }
+    ask::<PinArchive>(stage, PinArchiveRequest { cid: old.clone(), remote: None }).await?;
+    until_held(stage, &old, 0).await?;
+    Ok(ops::SiteRollbackRequest { name: "www".into(), root: old })
+}
+
 #[test]
 fn a_site_rolls_back_to_an_archived_version() {
     play_scene(451, async |stage| {
         begin(stage, 0).await?;
-        let old = add(stage, Content::small(451, 0), 2).await?;
-        for root in [old.clone(), add(stage, Content::small(451, 1), 2).await?] {
-            until_held(stage, &root, 2).await?;
-            let request =
-                ops::SitePublishRequest { name: "www".into(), root, keep: None, lifetime_ms: None };
-            ask::<ops::SitePublish>(stage, request).await?;
-        }
-        ask::<PinArchive>(stage, PinArchiveRequest { cid: old.clone(), remote: None }).await?;
-        until_held(stage, &old, 0).await?;
-        let request = ops::SiteRollbackRequest { name: "www".into(), root: old.clone() };
+        let request = archive_a_version(stage).await?;
+        let old = request.root.clone();
         assert_eq!(ask::<ops::SiteRollback>(stage, request).await?.versions[0].root, old);
         until_collected(stage, &old).await?;
         client::read_back(stage, LEECHER, &old).await
+    });
+}
+
+#[test]
+fn a_site_does_not_roll_back_to_a_damaged_archive() {
+    play_scene(451, async |stage| {
+        let remote = begin(stage, 0).await?;
+        let rollback = archive_a_version(stage).await?;
+        until_collected(stage, &rollback.root).await?;
+        packs(&remote).keys().for_each(|key| remote.lose(key));
+        let name = remotes::add_request(RemoteOptions::default()).name;
+        let request =
+            ops::RemoteReconcileRequest { name, action: ops::ReconcileAction::Adopt, after: None };
+        assert_ne!(ask::<ops::RemoteReconcile>(stage, request).await?.damaged, []);
+        let (_, leader) = stage.cluster.borrow().leader().expect("somebody leads");
+        let refused =
+            stage.during(leader.operate::<ops::SiteRollback>(rollback)).await?.unwrap_err();
+        assert!(refused.message.contains("no intact remote copy"), "{refused:?}");
+        Ok(())
     });
 }
 

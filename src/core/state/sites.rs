@@ -95,17 +95,21 @@ impl ClusterState {
         let claims =
             self.claims(root).into_iter().filter(|it| !it.is_direct() && rank(it).contains(&true));
         let model = claims.max_by_key(rank).ok_or_else(not_pinned)?;
+        let present = pin
+            .pinned_on()
+            .filter(|node| self.members.get(node).is_some_and(Member::is_present))
+            .count();
         if model.is_archived() {
+            if present == 0 && !self.has_intact_copy(root) {
+                let reason = format!("{root} is archived, and has no intact remote copy");
+                return Err(Refusal::Config { reason });
+            }
             let reason = format!("{root} is archived; restore the pin before publishing it");
             return is_called(&model, Owner::Cluster, &name)
                 .then_some(None)
                 .ok_or(Refusal::Config { reason });
         }
         let Claim { metadata, replicas_min, replicas_max, constraint, .. } = model;
-        let present = pin
-            .pinned_on()
-            .filter(|node| self.members.get(node).is_some_and(Member::is_present))
-            .count();
         if present < replicas_min.max(1).into() {
             return Err(Refusal::Config {
                 reason: format!("{root} has {present} of {} replicas", replicas_min.max(1)),
