@@ -76,7 +76,7 @@ fn settled(leader: &crate::cluster::node::Handle) -> Result<(), String> {
             }
             if leaves || !member.may_hold() {
                 let mut moving = Moving::of(*node);
-                drain::look(state, *node, None, usize::MAX, &mut moving);
+                drain::look(state, *node, None, usize::MAX, false, &mut moving);
                 if moving.pins > moving.stuck_count {
                     let held = state.holdings(*node).map(|pin| describe(&pin.read()));
                     let held: Vec<String> = held.collect();

@@ -92,8 +92,12 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
     for member in surplus {
         unless_removed(client.run::<ops::NodeDrain>(&request(member)).await)?;
     }
+    let mut unretired = Vec::from_iter(surplus);
+    retire_lost(session, &mut unretired).await?;
     for member in surplus {
-        if let Some(error) = unless_removed(until_empty(session, member).await)?.flatten() {
+        if let Some(error) =
+            unless_removed(until_empty(session, member, &mut unretired).await)?.flatten()
+        {
             for member in surplus.iter().filter(|it| it.cordon.is_none()) {
                 unless_removed(client.run::<ops::NodeUncordon>(&request(member)).await)?;
             }
@@ -110,21 +114,31 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
     Ok(())
 }
 
+/// Until it is retired, a lost member keeps its replicas and may pause repair. Returns whether there was one.
+async fn retire_lost<W: Write>(
+    session: &Session<W>,
+    unretired: &mut Vec<&NodeInfo>,
+) -> Result<bool, CliError> {
+    let members = session.client.run::<ops::NodeLs>(&Nothing {}).await?.items;
+    let is_lost = |node| members.iter().any(|it| it.node == node && it.liveness == Liveness::Lost);
+    let lost = Vec::from_iter(unretired.extract_if(.., |it| is_lost(it.node)));
+    for member in &lost {
+        unless_removed(session.client.run::<ops::NodeRetire>(&request(member)).await)?;
+        session.say(&format!("{} is lost; waiting until others have its replicas", member.name));
+    }
+    Ok(!lost.is_empty())
+}
+
 /// Waits until others have a drained member's replicas, or returns why they cannot.
 async fn until_empty<W: Write>(
     session: &Session<W>,
     member: &NodeInfo,
+    unretired: &mut Vec<&NodeInfo>,
 ) -> Result<Option<CliError>, CliError> {
-    let (client, request, mut is_retired) = (&session.client, request(member), false);
+    let (client, request) = (&session.client, request(member));
     loop {
-        // A lost member keeps its replicas until it is retired.
-        if !is_retired && client.run::<ops::NodeShow>(&request).await?.liveness == Liveness::Lost {
-            client.run::<ops::NodeRetire>(&request).await?;
-            session
-                .say(&format!("{} is lost; waiting until others have its replicas", member.name));
-            is_retired = true;
-        }
-        if let (moving, false) = moves::until_moved(session, &request, Some(RETRY_FOR)).await? {
+        let (moving, is_late) = moves::until_moved(session, &request, Some(RETRY_FOR)).await?;
+        if !retire_lost(session, unretired).await? && !is_late {
             let now = client.run::<ops::NodeShow>(&request).await?;
             let hint = match now.away || now.liveness == Liveness::Lost {
                 true => {

@@ -117,14 +117,16 @@ impl Handles<ops::NodeMoving, Caller> for Context {
         let node = find_member_for(self, &request.node, caller)?;
         self.linearizable(|_| ()).await?;
         let consensus = self.consensus();
+        let is_paused = self.cluster.planner.read(|it| it.is_some_and(|it| it.paused.is_some()));
         let (mut moving, mut after) = (Moving::of(node), None);
         loop {
             after = consensus
                 .state
-                .read(|state| drain::look(state, node, after, LOOK_PINS, &mut moving));
+                .read(|state| drain::look(state, node, after, LOOK_PINS, is_paused, &mut moving));
             if after.is_none() {
                 moving.jobs = consensus.state.read(|state| drain::jobs(state, node));
                 if moving.pins == 0 {
+                    consensus.state.read(|state| drain::look_at_uploads(state, node, &mut moving));
                     moving.unassigned =
                         ask_drain_blocker(self, node).await.map(|it| it.to_string());
                 }

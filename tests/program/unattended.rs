@@ -189,6 +189,19 @@ async fn a_wiped_leecher_keeps_its_files_and_pins() {
 }
 
 #[tokio::test]
+async fn the_files_of_a_leecher_that_returns_as_a_worker_can_be_adopted() {
+    let fleet = Fleet::new(&["m0", "w0", "app"]).await;
+    let mut nodes = fleet.start().await;
+    let old = format!("n{}", fleet.is_whole(&nodes[0]).await[2]);
+    nodes[2].says(&["files", "mkdir", "/a"]).await;
+    fs::remove_dir_all(nodes.remove(2).folder_after_kill().await).unwrap();
+    let worker = fleet.spawn(2, &[("IPFS_KIT_ROLE", "worker")]);
+    fleet.is_whole(&worker).await;
+    nodes[0].says(&["pin", "adopt", &old]).await;
+    assert!(worker.says(&["pin", "ls"]).await.contains(&format!("files of {old}")));
+}
+
+#[tokio::test]
 async fn a_follow_that_names_a_wiped_member_goes_on() {
     let fleet = Fleet::new(&["m0", "w0", "w1"]).await;
     let mut nodes = fleet.start().await;
@@ -221,6 +234,38 @@ async fn a_lost_member_is_scaled_away_only_if_others_can_hold_its_pins() {
         nodes[0].says(step).await;
     }
     assert_eq!(nodes[0].json(&["node", "ls"]).await.as_array().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn scaling_reports_paused_repair_unless_it_retires_the_lost_members() {
+    let fleet = Fleet::new(&["m0", "w0", "w1", "w2", "w3", "w4"]).await;
+    let mut nodes = fleet.start().await;
+    let root = add(&nodes[0], &fleet.place.file("a", "a"), &["--replicas", "5"]).await;
+    nodes[0].says(&["cluster", "config", "set", "members.repair_grace", "2s"]).await;
+    for node in nodes.split_off(2) {
+        node.kill().await;
+    }
+    nodes[0].until(&["status"], |it| it.to_string().contains("4 of 5")).await;
+    nodes[0].says(&["pin", "set", &root, "--replicas", "1"]).await;
+    let refused = nodes[0].run(&["--yes", "node", "scale", "w", "4"]).await;
+    assert!(!refused.status.success() && refused.stderr.contains("is paused"), "{refused:?}");
+    nodes[0].says(&["--yes", "node", "scale", "w", "1"]).await;
+    assert_eq!(nodes[0].says(&["cat", &root]).await, "a");
+}
+
+#[tokio::test]
+async fn scaling_names_the_upload_that_only_a_stopped_member_has() {
+    let fleet = Fleet::new(&["m0", "w0", "w1"]).await;
+    let mut nodes = fleet.start().await;
+    nodes.remove(1).kill().await;
+    let options = ["--replicas=1", "--on=w0", "--ack=local"];
+    let root = add(&nodes[1], &fleet.place.file("a", "a"), &options).await;
+    nodes.remove(1).kill().await;
+    let scale = ["--yes", "node", "scale", "w", "1", "--remove"];
+    let refused = nodes[0].run(&scale).await;
+    assert!(!refused.status.success() && refused.stderr.contains(&root), "{refused:?}");
+    nodes[0].says(&["pin", "rm", &root]).await;
+    nodes[0].says(&scale).await;
 }
 
 #[tokio::test]

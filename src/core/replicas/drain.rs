@@ -11,6 +11,7 @@ use crate::member::{Liveness, Member};
 use crate::ops::{AssignedJob, Moving, StuckPin, Unassigned};
 use crate::pin::{Pin, ReplicaState};
 use crate::replicas::placement::{Fleet, Rejection, Wish};
+use crate::replicas::replication::only_source;
 use crate::state::{ClusterState, Slot};
 
 #[cfg(test)]
@@ -20,14 +21,16 @@ mod tests;
 const STUCK_SHOWN_MAX: usize = 64;
 /// Most members that one reason names.
 const MEMBERS_NAMED_MAX: usize = 4;
+const PAUSED: &str = "repair is paused until the lost members return, or are retired or removed";
 
 /// Looks at no more than `count` of the pins that a member is asked to hold, behind `after`, and adds them to `moving`.
-/// Where to go on, unless that was all.
+/// Where to go on, unless that was all. Nothing moves while repair `is_paused`.
 pub fn look(
     state: &ClusterState,
     node: NodeId,
     after: Option<Slot>,
     count: usize,
+    is_paused: bool,
     moving: &mut Moving,
 ) -> Option<Slot> {
     let fleet = Fleet::of(state);
@@ -35,15 +38,33 @@ pub fn look(
     for (slot, pin) in state.holdings_after(node, after).take(count) {
         let pin = pin.read();
         (last, seen) = (Some(slot), seen + 1);
-        moving.pins += 1;
-        moving.bytes = moving.bytes.saturating_add(pin.spec.size_bytes.unwrap_or_default());
-        let Some(reason) = obstacle(state, &fleet, node, &pin) else { continue };
-        moving.stuck_count += 1;
-        if moving.stuck.len() < STUCK_SHOWN_MAX {
-            moving.stuck.push(StuckPin { cid: pin.spec.cid, name: pin.spec.name, reason });
-        }
+        let reason = obstacle(state, &fleet, node, &pin);
+        add_pin(moving, pin, reason.or_else(|| is_paused.then(|| PAUSED.to_owned())));
     }
     last.filter(|_| seen == count)
+}
+
+/// Adds the pins that were added through a lost member and reached no holder. The planner keeps it for them.
+pub fn look_at_uploads(state: &ClusterState, node: NodeId, moving: &mut Moving) {
+    if state.members().get(&node).is_some_and(|it| !it.is_present()) {
+        for pin in state.pins_without_replica().filter(|it| only_source(it) == Some(node)) {
+            add_pin(
+                moving,
+                pin,
+                Some(format!("it was added through {node}, which is lost, and has no replica")),
+            );
+        }
+    }
+}
+
+fn add_pin(moving: &mut Moving, pin: Pin, obstacle: Option<String>) {
+    moving.pins += 1;
+    moving.bytes = moving.bytes.saturating_add(pin.spec.size_bytes.unwrap_or_default());
+    let Some(reason) = obstacle else { return };
+    moving.stuck_count += 1;
+    if moving.stuck.len() < STUCK_SHOWN_MAX {
+        moving.stuck.push(StuckPin { cid: pin.spec.cid, name: pin.spec.name, reason });
+    }
 }
 
 /// The jobs that stopping a member now would interrupt.

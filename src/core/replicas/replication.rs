@@ -110,7 +110,7 @@ pub struct Planner {
 
 /// Who has the content of a pin while no copy is durable yet: the member that it was added through. An archived pin
 /// needs no member.
-fn only_source(pin: &Pin) -> Option<NodeId> {
+pub(super) fn only_source(pin: &Pin) -> Option<NodeId> {
     pin.spec.origin.filter(|_| pin.spec.replicas_max > 0 && pin.pinned_on().next().is_none())
 }
 

@@ -297,6 +297,12 @@ struct Constrained {
 }
 
 impl ClusterState {
+    /// The pins that need a replica and have no complete one.
+    pub(crate) fn pins_without_replica(&self) -> impl Iterator<Item = Pin> {
+        let groups = self.counters.groups.iter().filter(|(it, _)| it.live == 0 && it.max > 0);
+        groups.flat_map(|(_, pins)| pins).filter_map(|slot| Some(self.pins.at(Slot(slot))?.read()))
+    }
+
     /// The replicas that are placed on a member.
     pub fn load_of(&self, node: NodeId) -> Load {
         self.counters.holders.get(&node).map(|holder| holder.load).unwrap_or_default()

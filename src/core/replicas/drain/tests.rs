@@ -10,7 +10,7 @@ fn drained(world: &World, node: u64) -> Moving {
     let (mut moving, mut after) = (Moving::of(NodeId(node)), None);
     loop {
         // In slices of two, so that their seams are tried as well.
-        after = look(&world.state, NodeId(node), after, 2, &mut moving);
+        after = look(&world.state, NodeId(node), after, 2, false, &mut moving);
         if after.is_none() {
             return moving;
         }

@@ -9,21 +9,24 @@ use crate::cluster::delta::Change;
 use crate::constraint::Constraint;
 use crate::files::{self, NAMESPACE_KEY};
 use crate::id::NodeId;
+use crate::member::Role;
 use crate::records::{Record, TableId, Write};
 use crate::state::apply::Executed;
 use crate::state::files::is_named;
 use crate::state::{Claimed, ClusterState};
 
 impl ClusterState {
-    /// Moves the constraints that name a member, and a leecher's claims and files. A successor that has claims or files
-    /// of its own is not given more; they can be adopted.
+    /// Moves the constraints that name a member, and a leecher's claims and files. A successor that is no leecher, or
+    /// has claims or files of its own, is not given these; they can be adopted.
     pub(super) fn hand_over(
         &mut self,
         from: NodeId,
         to: NodeId,
         out: &mut Vec<Change>,
     ) -> Executed {
-        self.move_claims(from, to, out);
+        let is_leecher = self.member(to)?.spec.role == Role::Leecher;
+        let giver = (is_leecher && !self.has_claims(to)).then_some(Owner::Node(from));
+        self.move_claims(from, to, giver, out);
         let follows = self.records().after(TableId::FOLLOWS, "");
         for write in Vec::from_iter(follows.filter_map(|row| moved_follow(row, from, to))) {
             // A row at the size limit stays as it is, and its follow raises an alert.
@@ -32,11 +35,20 @@ impl ClusterState {
                 out,
             )?;
         }
-        self.move_files(Owner::Node(from), Owner::Node(to), out)
+        if is_leecher {
+            self.move_files(Owner::Node(from), Owner::Node(to), out)
+        } else {
+            self.done()
+        }
     }
 
-    fn move_claims(&mut self, from: NodeId, to: NodeId, out: &mut Vec<Change>) {
-        let giver = Some(Owner::Node(from)).filter(|_| !self.has_claims(to));
+    fn move_claims(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        giver: Option<Owner>,
+        out: &mut Vec<Change>,
+    ) {
         let moves = |owner: Owner, constraint: Option<&Constraint>| {
             Some(owner) == giver || constraint.is_some_and(|it| it.nodes.contains(&from))
         };
