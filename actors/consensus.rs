@@ -28,6 +28,7 @@ use crate::supervision::TaskCtx;
 
 mod alarm;
 mod apply;
+pub(crate) mod erase;
 pub(crate) mod files_roots;
 mod handle;
 mod housekeeping;
@@ -80,6 +81,8 @@ pub struct Deps {
     pub log: Arc<RaftLog>,
     /// The checkpoints.
     pub checkpoints: Arc<Checkpoints>,
+    /// Held by the task while it runs, and by an erasure, whose job may outlast a change of role.
+    pub log_lock: Arc<tokio::sync::Mutex<()>>,
     /// The handle through which everybody reaches the task.
     pub handle: ConsensusHandle,
     /// Messages to other masters.
@@ -194,6 +197,7 @@ enum Job {
 pub async fn run(deps: Deps, ctx: TaskCtx) -> Result<(), ConsensusError> {
     // It may run on another thread: the next incarnation waits until this one has let go of the disk.
     let _pass = ctx.fence().begin().ok_or(ConsensusError::Superseded)?;
+    let _log = Arc::clone(&deps.log_lock).lock_owned().await;
     let (inbox, inputs) = mpsc::channel(INBOX_MAX);
     let mut task = recovery::recover(deps, ctx)?;
     task.deps.handle.connect(inbox);
@@ -388,6 +392,7 @@ impl Task {
                 self.restore(&manifest)?;
             }
             self.grant(after.reads);
+            self.persist_membership_commit(&after.committed).await?;
             self.apply(after.committed)?;
             for offer in after.offers {
                 self.fetch_snapshot(offer);
@@ -414,6 +419,23 @@ impl Task {
             self.unwritten = None;
         }
         Ok(())
+    }
+
+    /// Makes the commit of a change of members durable before it is applied. Masters that restarted with the old members would
+    /// need a majority of those, although a majority of the new ones is up.
+    async fn persist_membership_commit(
+        &mut self,
+        committed: &[raft::Committed],
+    ) -> Result<(), ConsensusError> {
+        let change = committed.iter().rfind(|it| matches!(it, raft::Committed::Membership { .. }));
+        let Some(index) = change.map(raft::Committed::index) else { return Ok(()) };
+        let durable = self.deps.log.hard_state();
+        if durable.commit >= index {
+            return Ok(());
+        }
+        let commit = self.unwritten.take().map_or(index, |it| it.commit.max(index));
+        let hard_state = Some(raft_log::HardState { commit, ..durable });
+        self.append(Arc::new(raft_log::Batch { hard_state, ..Default::default() })).await
     }
 
     /// Appends to the log. A full disk is waited out: until there is room this node hears, votes and leads

@@ -66,6 +66,7 @@ pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
     let hard = deps.log.hard_state();
     let mut recovered = raft::Recovered {
         hard_state: raft::HardState { term: hard.term, vote: hard.vote, commit: hard.commit },
+        erased: deps.log.erased().map(|it| (it.term, it.index)),
         ..raft::Recovered::joining()
     };
     let mut state = ClusterState::default();

@@ -25,7 +25,7 @@ pub struct Replayed {
     pub term: u64,
     /// The last entry of which it knew that a majority had it.
     pub committed: u64,
-    /// The end of its log was cut off: entries that it had may be missing.
+    /// The end of its log was cut off, or erased and not received again: entries that it had may be missing.
     pub is_cut: bool,
 }
 
@@ -40,10 +40,11 @@ pub fn replay(
     let manifest = checkpoint.manifest();
     let mut state = prepare(load(&checkpoint)?);
     let (hard, view) = (log.hard_state(), StoredLog(Arc::clone(log)));
-    let replayed = |state, term: u64| {
+    let replayed = |state: ClusterState, term: u64| {
+        let is_cut = log.is_suspect() || log.erased().is_some_and(|it| it.index > state.index());
         let committed = hard.commit.max(manifest.applied_index);
         let term = term.max(hard.term).max(manifest.term);
-        Ok(Some(Replayed { state, term, committed, is_cut: log.is_suspect() }))
+        Ok(Some(Replayed { state, term, committed, is_cut }))
     };
     // The log was not restarted behind a checkpoint that came from another master.
     let goes_on = log.term(manifest.applied_index).is_ok_and(|term| term == manifest.term);

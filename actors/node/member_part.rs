@@ -229,6 +229,7 @@ impl ClusterPart {
         };
         let consensus = consensus::Deps {
             node,
+            log_lock: Arc::default(),
             incarnation: settings.incarnation,
             seed: settings.seed,
             settings: settings.raft,

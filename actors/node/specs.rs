@@ -13,9 +13,10 @@ use tokio::sync::oneshot;
 
 use crate::cluster::coordination::Coordination;
 use crate::cluster::dynamic_role::{self, DynamicRole};
+use crate::cluster::guide::Guide;
 use crate::cluster::monitoring::Monitoring;
 use crate::cluster::state_sync::{self, StateSync};
-use crate::consensus;
+use crate::consensus::{self, erase};
 use crate::node::listeners::frame_sink;
 use crate::node::member_part::ClusterPart;
 use crate::node::refs::Refs;
@@ -163,11 +164,11 @@ impl ClusterPart {
         let (control, role_deps) = (control.clone(), role_deps.clone());
         let (consensus, view, node) =
             (self.consensus.clone(), self.cluster.view.clone(), self.cluster.node);
-        let state_sync = role_deps.refs.state_sync.clone();
+        let (state_sync, guide) = (role_deps.refs.state_sync.clone(), self.cluster.guide.clone());
         Rc::new(move |to| {
             let (control, view, state_sync) = (control.clone(), view.clone(), state_sync.clone());
             let (role_spec, consensus_spec) =
-                (roles::role_spec(to, &role_deps), consensus_spec(to, &consensus));
+                (roles::role_spec(to, &role_deps), consensus_spec(to, &consensus, &guide));
             let mut places = [(CONSENSUS, consensus_spec), (roles::ROLE, role_spec)];
             if to != Role::Master {
                 places.reverse();
@@ -192,12 +193,30 @@ async fn rescope(state_sync: &ActorRef<StateSync>, scope: Scope) -> Result<(), S
     state_sync.ask(state_sync::Rescope(scope)).await.map_err(|error| error.to_string())
 }
 
-/// Consensus: one task while the node is a master, none otherwise.
-pub(super) fn consensus_spec(role: Role, deps: &consensus::Deps) -> ChildSpec {
+/// Consensus: Raft on a master, and the erasure of its log on a former one.
+pub(super) fn consensus_spec(role: Role, deps: &consensus::Deps, guide: &Guide) -> ChildSpec {
     let spec =
         SupervisorSpec::new(CONSENSUS, Strategy::OneForOne).intensity(4, Duration::from_secs(60));
-    let runs = Part::Consensus.is_in(role);
-    ChildSpec::supervisor(if runs { spec.child(raft_spec(deps)) } else { spec })
+    ChildSpec::supervisor(match Part::Consensus.is_in(role) {
+        true => spec.child(raft_spec(deps)),
+        false if erase::has_run(deps) => spec.child(erase_spec(deps.clone(), guide.clone())),
+        false => spec,
+    })
+}
+
+fn erase_spec(deps: consensus::Deps, guide: Guide) -> ChildSpec {
+    ChildSpec::task("erase-log", move |ctx| {
+        let (deps, guide) = (deps.clone(), guide.clone());
+        async move {
+            ctx.ready();
+            tokio::select! {
+                biased;
+                () = ctx.stopped() => {}
+                () = erase::erase(&deps, &guide) => ctx.stopped().await,
+            }
+            Ok(())
+        }
+    })
 }
 
 fn raft_spec(deps: &consensus::Deps) -> ChildSpec {

@@ -124,7 +124,7 @@ fn open_raft_log(
     for damaged in damaged {
         tracing::error!(name = %damaged.name, reason = %damaged.error, "a checkpoint is unreadable");
     }
-    let is_empty = checkpoints.list().is_empty() && log.last_index() == 0;
+    let is_empty = checkpoints.list().is_empty() && log.last_index() == 0 && log.erased().is_none();
     let was_used = journal::is_raft_used(&**disk, epoch)?;
     if is_empty && was_used {
         return Err(StartError::RaftLost);

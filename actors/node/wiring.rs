@@ -169,7 +169,7 @@ pub(super) fn wire(
         let alerts = service.alerts();
         root = root
             .child(part.cluster_spec(&refs, &control, &role_deps, running, alerts))
-            .child(consensus_spec(role.read(|role| *role), &part.consensus));
+            .child(consensus_spec(role.read(|role| *role), &part.consensus, &part.cluster.guide));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
     let discovery = part.as_ref().map(|part| part.discovery(&settings.host, &service));

@@ -296,7 +296,7 @@ async fn recover<W: Write>(
     let (last, term, at_ms) =
         (remains.has().state.index(), remains.has().term, remains.has().state.clock_ms());
     let cut = if remains.has().is_cut {
-        " The end of its log is corrupt, so more entries may be missing."
+        " The end of its log is corrupt or was erased, so more entries may be missing."
     } else {
         ""
     };

@@ -157,6 +157,9 @@ pub struct Recovered {
     pub checkpoint: Option<SnapshotManifest>,
     /// What is known about the end of the log.
     pub tail: LogTail,
+    /// The term and index at which this member's log ended when it was erased, after its removal from the group. A member that
+    /// has missed the removal still counts on that log, so no candidate with a shorter one gets this vote.
+    pub erased: Option<(u64, u64)>,
 }
 
 impl Recovered {

@@ -61,6 +61,8 @@ pub struct RaftCore<L: LogView> {
     /// Membership changes that the caller has been given and not decided on.
     undecided: VecDeque<(u64, MembershipEntry)>,
     tail: LogTail,
+    /// See [`Recovered::erased`].
+    erased: Option<(u64, u64)>,
     stopped: bool,
 }
 
@@ -82,7 +84,7 @@ impl<L: LogView> RaftCore<L> {
     /// [`RecoverError`] if settings, log and recovered state contradict each other.
     pub fn new(config: Config, recovered: Recovered, log: L) -> Result<Self, RecoverError> {
         let recovered = recovered.check(&config, &log)?;
-        let Recovered { hard_state, conf, applied, checkpoint, tail } = recovered;
+        let Recovered { hard_state, conf, applied, checkpoint, tail, erased } = recovered;
         let mut store = DurableStore::new(log, hard_state, conf.clone());
         if let Some(manifest) = checkpoint {
             store.set_checkpoint(manifest);
@@ -111,6 +113,7 @@ impl<L: LogView> RaftCore<L> {
             applied,
             undecided: VecDeque::new(),
             tail,
+            erased,
             stopped: false,
             config,
             node,
@@ -144,7 +147,7 @@ impl<L: LogView> RaftCore<L> {
     /// [`CoreFailure`] if the core has failed.
     pub fn campaign(&mut self) -> Result<(), CoreFailure> {
         self.check()?;
-        let may = self.node.raft.promotable() && self.tail == LogTail::Whole;
+        let may = self.node.raft.promotable() && self.is_log_whole();
         if !may || self.outstanding.is_some() || self.holds_election() {
             return Ok(());
         }
@@ -378,6 +381,17 @@ impl<L: LogView> RaftCore<L> {
         }
     }
 
+    /// Whether a log that ends at this entry may get this member's vote, as far as lost entries are concerned.
+    fn may_elect(&self, term: u64, index: u64) -> bool {
+        self.tail == LogTail::Whole && self.erased.is_none_or(|end| (term, index) >= end)
+    }
+
+    /// Whether the log is as recent as anything that this member has acknowledged.
+    fn is_log_whole(&self) -> bool {
+        let log = &self.node.raft.raft_log;
+        self.may_elect(log.term(log.last_index()).unwrap_or(0), log.last_index())
+    }
+
     /// True while an election has to wait: raft requires that a new leader's log is persisted
     /// whole, which a single voter would violate by winning at once.
     fn holds_election(&self) -> bool {
@@ -390,14 +404,16 @@ impl<L: LogView> RaftCore<L> {
         self.now_tick += 1;
         self.forget_lost_leader();
         self.forget_silent_leader();
-        match (self.leading, self.tail) {
+        match (self.leading, self.is_log_whole()) {
             (Some(_), _) => {
                 self.node.tick();
                 self.tell_commit()?;
             }
             // Raft reports that something was done: for a follower that is a campaign.
-            (None, LogTail::Whole) => self.campaigns += u64::from(self.node.tick()),
-            (None, LogTail::Suspect) => {}
+            (None, true) => self.campaigns += u64::from(self.node.tick()),
+            // The lease of a silent leader must still end, or this member would never vote.
+            (None, false) if self.tail == LogTail::Whole => self.node.raft.election_elapsed += 1,
+            (None, false) => {}
         }
         self.settle()?;
         for member in self.transfers.stalled(self.now_tick) {

@@ -123,7 +123,7 @@ pub fn authorise(
     let role_of = |node| role_of(node).ok_or(Refusal::NoMember { node });
     let role = role_of(from)?;
     match request {
-        Request::Propose { .. } | Request::ReadIndex if role != Role::Master => {
+        Request::Propose { .. } if role != Role::Master => {
             Err(Refusal::LogForMasters { from, role })
         }
         Request::Propose { commands } => {

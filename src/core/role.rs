@@ -18,7 +18,7 @@ pub use ipfs_kit_model::role::*;
 use crate::member::{Member, RaftStanding, Role};
 
 pub use parts::Part;
-pub use taken::{Taken, first_role, own_entry};
+pub use taken::{Taken, first_role, is_out_of_raft, own_entry};
 
 /// First wait before a swap that failed is tried again; doubles.
 const RETRY_MS: u64 = 1_000;

@@ -206,6 +206,25 @@ impl Checkpoints {
         Ok(Loaded { checkpoint: None, damaged })
     }
 
+    /// Deletes every file, including those of unfinished transfers; durable on return.
+    ///
+    /// # Errors
+    /// The disk's. Repeating the call finishes it.
+    pub fn erase(&self) -> Result<(), CheckpointError> {
+        let listed = self.disk.list(&self.dir)?;
+        // Manifests first: one without its data would look like decay.
+        for is_manifest in [true, false] {
+            for file in listed.iter().filter(|it| it.name.ends_with(MANIFEST_SUFFIX) == is_manifest)
+            {
+                self.disk.remove(&join(&self.dir, &file.name))?;
+                let sequence = sequence_of(&file.name, MANIFEST_SUFFIX);
+                self.catalog().kept.retain(|it| Some(it.sequence) != sequence);
+            }
+            self.disk.sync_dir(&self.dir)?;
+        }
+        Ok(())
+    }
+
     fn open_kept(&self, sequence: u64) -> Result<Checkpoint, CheckpointError> {
         let (manifest, hashes) = read_manifest(&*self.disk, &self.path(sequence, MANIFEST_SUFFIX))?;
         let file = self.disk.open(&self.path(sequence, DATA_SUFFIX), Open::Read, Io::Buffered)?;

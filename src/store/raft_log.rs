@@ -159,6 +159,7 @@ struct State {
     cache: VecDeque<Entry>,
     cache_bytes: u64,
     suspect: bool,
+    erased: Option<Position>,
 }
 
 /// Which entries are stored, and where.
@@ -238,6 +239,7 @@ impl RaftLog {
             cache: VecDeque::new(),
             cache_bytes: 0,
             suspect: replayed.suspect,
+            erased: replayed.erased,
         };
         if recovery.cut.is_some() && !state.suspect {
             state.write_suspect(true)?;
@@ -299,13 +301,39 @@ impl RaftLog {
         }
         let position = Position { index, term };
         // What deleted segments said is said again before they go.
-        state.write_marker(position)?;
+        let (hard_state, erased) = (state.hard_state, state.erased);
+        state.write_marker(records::COMPACTED, position, hard_state, erased)?;
         state.index.compact(position);
         let first = state.index.first();
         while state.cache.front().is_some_and(|entry| entry.index < first) {
             state.pop_cache();
         }
         state.drop_dead_segments()
+    }
+
+    /// Deletes every entry from the disk. The term, the vote and [where the log ended](Self::erased) remain.
+    ///
+    /// # Errors
+    /// As [`RaftLog::append`]. Repeating the call finishes it.
+    pub fn erase(&self) -> Result<(), RaftLogError> {
+        let mut state = self.write();
+        let end = Position { index: state.index.last(), term: state.index.last_term() };
+        if end != Position::default() || state.erased.is_none() || state.wal.segments() > 1 {
+            let erased = state.erased.into_iter().chain([end]).max_by_key(|it| (it.term, it.index));
+            let hard_state = HardState { commit: 0, ..state.hard_state };
+            state.wal.close_segment();
+            state.write_marker(records::RESTART, Position::default(), hard_state, erased)?;
+            (state.index, state.hard_state, state.erased) = (Index::default(), hard_state, erased);
+            state.clear_cache();
+        }
+        let tail = state.wal.tail_segment();
+        Ok(state.wal.truncate_front(tail)?)
+    }
+
+    /// The most recent entry that was ever erased.
+    #[must_use]
+    pub fn erased(&self) -> Option<Position> {
+        self.read().erased
     }
 
     /// Entries in `low..high`, as many as fit `max_bytes`, but at least one.
@@ -452,7 +480,10 @@ impl State {
         let hard_state_parts = hard_state.as_ref().map(|bytes| [&bytes[..]]);
         let suspect = [u8::from(self.suspect)];
         let suspect_parts = restart.is_some().then_some([&suspect[..]]);
-        let mut all = Vec::with_capacity(parts.len() + 3);
+        let erased = restart.and(self.erased).map(records::position);
+        let erased_parts = erased.as_ref().map(|bytes| [&bytes[..]]);
+        let mut all = Vec::with_capacity(parts.len() + 4);
+        all.extend(erased_parts.iter().map(|parts| Record { kind: records::ERASED, parts }));
         all.extend(restart_parts.iter().map(|parts| Record { kind: records::RESTART, parts }));
         all.extend(suspect_parts.iter().map(|parts| Record { kind: records::SUSPECT, parts }));
         let before = all.len();
@@ -465,15 +496,23 @@ impl State {
         Ok(locations)
     }
 
-    fn write_marker(&mut self, position: Position) -> Result<(), RaftLogError> {
-        let marker = records::position(position);
-        let hard_state = records::hard_state(self.hard_state);
-        let suspect = [u8::from(self.suspect)];
-        self.wal.append(&[
-            Record { kind: records::COMPACTED, parts: &[&marker] },
-            Record { kind: records::HARD_STATE, parts: &[&hard_state] },
-            Record { kind: records::SUSPECT, parts: &[&suspect] },
-        ])?;
+    fn write_marker(
+        &mut self,
+        kind: u8,
+        start: Position,
+        hard_state: HardState,
+        erased: Option<Position>,
+    ) -> Result<(), RaftLogError> {
+        let all = [
+            Record { kind, parts: &[&records::position(start)] },
+            Record { kind: records::HARD_STATE, parts: &[&records::hard_state(hard_state)] },
+            Record { kind: records::SUSPECT, parts: &[&[u8::from(self.suspect)]] },
+            Record {
+                kind: records::ERASED,
+                parts: &[&records::position(erased.unwrap_or_default())],
+            },
+        ];
+        self.wal.append(&all[..3 + usize::from(erased.is_some())])?;
         Ok(())
     }
 

@@ -142,6 +142,8 @@ pub struct Wal {
     tail_capacity: u64,
     /// Up to here the tail segment was written before, if only with zeros.
     tail_ready: u64,
+    /// Size of the next segment, unless its first batch is larger.
+    next_capacity: u64,
     buffer: AlignedBuf,
     poisoned: Option<String>,
 }
@@ -168,6 +170,7 @@ impl Wal {
             next_segment: 1,
             tail_capacity: 0,
             tail_ready: 0,
+            next_capacity: options.segment_bytes,
             buffer: AlignedBuf::with_capacity(ALIGN_BYTES),
             poisoned: None,
         };
@@ -191,8 +194,7 @@ impl Wal {
         let fits = self.tail.end + frame_bytes <= self.tail_capacity;
         let (segment, offset) =
             if fits { (self.tail.segment, self.tail.end) } else { (self.next_segment, 0) };
-        let capacity =
-            if fits { self.tail_capacity } else { self.options.segment_bytes.max(frame_bytes) };
+        let capacity = if fits { self.tail_capacity } else { self.next_capacity.max(frame_bytes) };
         let ready = if fits { self.tail_ready } else { 0 };
         let (end, ahead) = (offset + frame_bytes, ready_ahead(frame_bytes, capacity - offset));
         let ahead = if end <= ready { 0 } else { ahead };
@@ -258,6 +260,12 @@ impl Wal {
             self.files.remove(&first);
         }
         Ok(())
+    }
+
+    /// Makes the next batch start a segment, so that all earlier ones can be deleted. It is small, to fit on a full disk.
+    pub fn close_segment(&mut self) {
+        self.next_capacity = 4 * ALIGN_BYTES as u64;
+        self.tail_capacity = 0;
     }
 
     /// Number of segments on disk.
@@ -365,6 +373,7 @@ impl Wal {
         self.files.insert(segment, file);
         self.next_segment = segment + 1;
         self.tail_capacity = capacity;
+        self.next_capacity = self.options.segment_bytes;
         Ok(())
     }
 }

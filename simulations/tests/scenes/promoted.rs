@@ -4,7 +4,11 @@
 use std::time::Duration;
 
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{LeaderTransfer, LeaderTransferRequest, NodeRole, NodeRoleRequest};
+use ipfs_kit_core::ops::{
+    LeaderTransfer, LeaderTransferRequest, NodeRole, NodeRoleRequest, SitePublish,
+    SitePublishRequest,
+};
+use ipfs_kit_core::records::TableId;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::node::Phase;
 use ipfs_kit_simulations::cluster::{Cluster, Machine};
@@ -14,6 +18,7 @@ use ipfs_kit_simulations::scenarios::{convergence, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
 use ipfs_kit_simulations::world::net::Outage;
+use ipfs_kit_store::disk::{Disk, Io, ListedKind, Open, join};
 
 const MASTER: HostId = HostId(0);
 const OTHER: HostId = HostId(1);
@@ -231,6 +236,85 @@ fn a_slow_leader_that_is_demoted_is_not_declared_lost() {
             stage.pass(3 * A_WHILE_MS).await?;
             let (_, leader) = stage.cluster.borrow().leader().expect("another leads");
             assert_eq!(leader.state(|state| state.members()[&node].is_present()), Some(true));
+            stage.until("rest at the end", convergence::REST_MS, at_rest).await.map(drop)
+        });
+    }
+}
+
+/// A file that has these bytes in its first 4 MiB.
+fn file_with(disk: &dyn Disk, dir: &str, bytes: &[u8]) -> Option<String> {
+    disk.list(dir).unwrap().into_iter().find_map(|entry| {
+        let path = join(dir, &entry.name);
+        if entry.kind == ListedKind::Dir {
+            return file_with(disk, &path, bytes);
+        }
+        let mut content = vec![0; 4 << 20];
+        let len =
+            disk.open(&path, Open::Read, Io::Buffered).unwrap().read_at(0, &mut content).unwrap();
+        content[..len].windows(bytes.len()).any(|it| it == bytes).then_some(path)
+    })
+}
+
+#[test]
+fn a_demoted_master_keeps_no_key_of_a_site_and_gets_it_back_with_its_vote() {
+    let members = [("m1", Role::Master), ("m2", Role::Master), ("m3", Role::Master)];
+    for (seed, host) in [(56, MASTER), (57, OTHER)] {
+        play_scene_with(&members, seed, async |stage| {
+            story::gather(stage).await?;
+            let root = story::add(stage, host, 1).await?;
+            let node = stage.cluster.borrow().machine(host).handle().unwrap();
+            let request =
+                SitePublishRequest { name: "www".into(), root, keep: None, lifetime_ms: None };
+            let site = stage.during(node.operate::<SitePublish>(request)).await?.unwrap();
+            stage.pass(1_000).await?;
+            let key = node
+                .state(|it| it.records().get(TableId::SITE_KEYS, &site.id).unwrap().value.clone())
+                .unwrap();
+            let on_disk = |stage: &Stage| {
+                file_with(&*stage.cluster.borrow().world.host(host).disk(), "", &key)
+            };
+            for is_restarted in [false, true] {
+                assert!(on_disk(stage).is_some());
+                change(stage, host, Role::Worker).await?;
+                stage.pass(A_WHILE_MS).await?;
+                assert_eq!(on_disk(stage), None);
+                if is_restarted {
+                    restart(stage, &[host], Outage::Power);
+                    stage.until("it is back", A_WHILE_MS, at_rest).await?;
+                }
+                change(stage, host, Role::Master).await?;
+            }
+            stage.apply(&Fault::Crash { host: HostId(2), outage: Outage::Power });
+            restart(stage, &[MASTER, OTHER], Outage::Power);
+            let is_led = |cluster: &Cluster| cluster.leader().map(drop).ok_or_else(String::new);
+            stage.until("its vote elects a leader", 3 * A_WHILE_MS, is_led).await.map(drop)
+        });
+    }
+}
+
+#[test]
+fn a_master_that_is_promoted_again_before_its_raft_has_stopped_keeps_its_log() {
+    let members = [("m1", Role::Master), ("m2", Role::Master), ("m3", Role::Master)];
+    for seed in 58..64 {
+        play_scene_with(&members, seed, async |stage| {
+            story::gather(stage).await?;
+            stage.apply(&Fault::SlowDisk { host: OTHER, longest_ms: 8_000 });
+            stage.apply(&Fault::SlowLog { host: OTHER, longest_ms: 1 });
+            demand(stage, OTHER, Role::Worker).await?;
+            let node = stage.cluster.borrow().machine(OTHER).handle().unwrap();
+            let role = || node.view(|it| it.members()[&node.node().unwrap()].spec.role);
+            let has_heard =
+                |_: &Cluster| (role() == Some(Role::Worker)).then_some(()).ok_or_else(String::new);
+            stage.until("it hears of its demotion", A_WHILE_MS, has_heard).await?;
+
+            demand(stage, OTHER, Role::Master).await?;
+            let disk = stage.cluster.borrow().world.host(OTHER).disk();
+            let first_segment =
+                || disk.list("raft/log").unwrap().into_iter().map(|it| it.name).min();
+            let before = first_segment();
+            stage.pass(3 * A_WHILE_MS).await?;
+            assert_eq!(first_segment(), before);
+            stage.apply(&Fault::SlowDisk { host: OTHER, longest_ms: 1 });
             stage.until("rest at the end", convergence::REST_MS, at_rest).await.map(drop)
         });
     }

@@ -77,8 +77,9 @@ impl<L: LogView> RaftCore<L> {
     /// A voter forgets a silent leader by campaigning. A learner or a removed member never campaigns, so it would go on
     /// naming a leader that sends it nothing, and its stale state would pass for current.
     pub(super) fn forget_silent_leader(&mut self) {
+        let may_campaign = self.node.raft.promotable() && self.is_log_whole();
         let raft = &mut self.node.raft;
-        if raft.state == StateRole::Follower && !raft.promotable() && raft.pass_election_timeout() {
+        if raft.state == StateRole::Follower && !may_campaign && raft.pass_election_timeout() {
             raft.leader_id = raft::INVALID_ID;
         }
     }

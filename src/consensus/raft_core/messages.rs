@@ -5,7 +5,7 @@ use raft::eraftpb as pb;
 use raft::eraftpb::MessageType;
 
 use super::RaftCore;
-use crate::config::LogTail;
+
 use crate::error::MessageError;
 use crate::id::RaftId;
 use crate::log::LogView;
@@ -92,9 +92,9 @@ impl<L: LogView> RaftCore<L> {
             MessageType::MsgReadIndex => {
                 self.leading.is_some() && self.node.raft.pending_read_count() < FOREIGN_READS_MAX
             }
-            MessageType::MsgTimeoutNow => self.tail == LogTail::Whole && !self.holds_election(),
+            MessageType::MsgTimeoutNow => self.is_log_whole() && !self.holds_election(),
             MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => {
-                self.tail == LogTail::Whole
+                self.may_elect(message.log_term, message.index)
             }
             _ => true,
         }
@@ -107,7 +107,7 @@ impl<L: LogView> RaftCore<L> {
         let (commit, index) = (message.commit, message.index);
         match message.get_msg_type() {
             MessageType::MsgHeartbeat if message.term >= raft.term && commit > last => {
-                if self.tail == LogTail::Whole {
+                if self.is_log_whole() {
                     return Err(MessageError::AcknowledgedEntriesLost { commit, last });
                 }
                 message.commit = raft.raft_log.committed;

@@ -207,6 +207,30 @@ fn a_suspect_member_neither_campaigns_nor_votes_until_its_tail_is_verified() {
     assert_eq!(kinds(&solo.rest()).last().unwrap().1, MessageKind::RequestVoteResponse);
 }
 
+#[test]
+fn a_member_with_an_erased_log_elects_only_whom_that_log_would_have_elected() {
+    let conf = ConfState { voters: crate::testnet::ids(&[1, 2, 3]), ..ConfState::default() };
+    let recovered = Recovered { conf, erased: Some((4, 9)), ..Recovered::first_member(id(1)) };
+    let mut solo = Solo::with(config(), recovered, empty_log());
+    let mut beat = message(MessageType::MsgHeartbeat, 4);
+    beat.commit = 8;
+    assert_eq!(solo.receive(3, beat).unwrap(), Received::Stepped);
+    solo.rest();
+    for _ in 0..100 {
+        solo.core.tick().unwrap();
+    }
+    solo.core.campaign().unwrap();
+    assert!(solo.rest().is_empty(), "it campaigned");
+    for (end, is_answered) in [((3, 20), false), ((4, 8), false), ((4, 9), true), ((5, 2), true)] {
+        for kind in [MessageType::MsgRequestPreVote, MessageType::MsgRequestVote] {
+            let mut ask = message(kind, end.0 + 2);
+            (ask.log_term, ask.index) = end;
+            solo.receive(2, ask).unwrap();
+            assert_eq!(solo.rest().len(), usize::from(is_answered), "{kind:?} {end:?}");
+        }
+    }
+}
+
 /// A log that stops working.
 #[derive(Clone)]
 struct FailingLog {

@@ -88,7 +88,7 @@ fn each_request_is_for_these_roles() {
     let (masters, nobody): (&[Role], &[Role]) = (&[Master], &[]);
     let (root, node, incarnation) = ([0; 32], ME, Incarnation(1));
     let table: &[(Request, &[Role])] = &[
-        (Request::ReadIndex, masters),
+        (Request::ReadIndex, everyone),
         (Request::Alive, everyone),
         (forwarded(ME, "pin.add"), everyone),
         (forwarded(ME, "node.rm"), masters),

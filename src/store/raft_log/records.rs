@@ -15,6 +15,8 @@ pub(super) const COMPACTED: u8 = 3;
 pub(super) const RESTART: u8 = 4;
 /// 1: an acknowledged tail may have been cut; 0: the node has caught up since.
 pub(super) const SUSPECT: u8 = 5;
+/// Index 8, term 8: where the log ended when it was erased.
+pub(super) const ERASED: u8 = 6;
 
 const ENTRY_HEAD_BYTES: usize = 21;
 

@@ -10,6 +10,7 @@ pub(super) struct Replay {
     pub(super) index: Index,
     pub(super) hard_state: HardState,
     pub(super) suspect: bool,
+    pub(super) erased: Option<Position>,
     /// Where the log starts is known. Until the marker that was written before the front was
     /// deleted comes by, the start is only what the oldest kept segment happens to begin with.
     anchored: bool,
@@ -41,6 +42,10 @@ impl Replay {
             }
             records::SUSPECT => {
                 self.suspect = record.payload == [1];
+                Ok(())
+            }
+            records::ERASED => {
+                self.erased = Some(records::parse_position(record.payload).ok_or(malformed)?);
                 Ok(())
             }
             _ => Err(malformed),

@@ -210,6 +210,7 @@ enum Action {
     Commit { ahead: u64 },
     Compact { behind: u64 },
     Restart { ahead: u64 },
+    Erase,
 }
 
 fn action() -> impl Strategy<Value = Action> {
@@ -219,6 +220,7 @@ fn action() -> impl Strategy<Value = Action> {
         3 => (0_u64..6).prop_map(|ahead| Action::Commit { ahead }),
         2 => (0_u64..4).prop_map(|behind| Action::Compact { behind }),
         1 => (0_u64..9).prop_map(|ahead| Action::Restart { ahead }),
+        1 => Just(Action::Erase),
     ]
 }
 
@@ -228,11 +230,17 @@ struct Model {
     base: Position,
     entries: Vec<Entry>,
     hard_state: HardState,
+    erased: Option<Position>,
 }
 
 impl Model {
     fn of(log: &RaftLog) -> Self {
-        Self { base: log.base(), entries: all(log), hard_state: log.hard_state() }
+        Self {
+            base: log.base(),
+            entries: all(log),
+            hard_state: log.hard_state(),
+            erased: log.erased(),
+        }
     }
 
     fn last(&self) -> u64 {
@@ -269,6 +277,15 @@ impl Model {
                 next.base = Position { index: to, term: self.term(to) };
                 next.entries.drain(..(to - self.base.index) as usize);
                 return (next, log.compact(to));
+            }
+            Action::Erase => {
+                let end = Position { index: self.last(), term: self.term(self.last()) };
+                let older = self.erased.filter(|it| (it.term, it.index) > (end.term, end.index));
+                let hard_state = HardState { commit: 0, ..self.hard_state };
+                return (
+                    Self { hard_state, erased: older.or(Some(end)), ..Self::default() },
+                    log.erase(),
+                );
             }
             Action::Restart { ahead } => {
                 let index = self.hard_state.commit + ahead;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::trials::{Flippable, Subject, Trials, Trouble, assert_place_named};
 
-const TRIALS: Trials = Trials { steps: 16, seeds: 3 };
+const TRIALS: Trials = Trials { steps: 17, seeds: 3 };
 
 #[derive(Clone, Default)]
 struct Log {
@@ -30,7 +30,7 @@ impl Model {
 
 impl Log {
     fn next_action(&mut self) -> Action {
-        const ACTIONS: [Action; 16] = [
+        const ACTIONS: [Action; 17] = [
             Action::Append { back: 0, count: 2, size: 300 },
             Action::Append { back: 1, count: 2, size: 5000 },
             Action::Commit { ahead: 2 },
@@ -39,6 +39,7 @@ impl Log {
             Action::Commit { ahead: 9 },
             Action::Append { back: 0, count: 5, size: 2500 },
             Action::Compact { behind: 0 },
+            Action::Erase,
             Action::Append { back: 0, count: 1, size: 33_000 },
             Action::Commit { ahead: 4 },
             Action::Compact { behind: 1 },
@@ -135,7 +136,7 @@ fn a_full_disk_refuses_and_passes() {
 
 #[test]
 fn a_flipped_bit_is_named_or_makes_the_log_suspect() {
-    let trials = Trials { steps: 45, ..TRIALS };
+    let trials = Trials { steps: 48, ..TRIALS };
     trials.flip_bits(Log::default, |_, offset, byte| match offset % 4096 {
         // Every byte of a header, and of the payload some.
         0..120 => byte != 0 || offset.is_multiple_of(7),
