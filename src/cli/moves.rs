@@ -259,8 +259,9 @@ pub(super) fn stuck(found: &NodeInfo, moving: &Moving) -> CliError {
         what.push_str(&format!("\nand {more} more"));
     }
     CliError::new(Code::TooFewHolders, what).hint(format!(
-        "they stay on {node}, and nothing is lost; the drain resumes automatically once you add a member that \
-         can hold them or change their placement constraints; ipfs-kit node uncordon {node} cancels it"
+        "they stay on {node}, and nothing is lost; the drain resumes automatically once the cause is gone: start \
+         lost members, add a member that can hold them, or change their placement constraints; \
+         ipfs-kit node uncordon {node} cancels it"
     ))
 }
 

@@ -101,6 +101,14 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
             for member in surplus.iter().filter(|it| it.cordon.is_none()) {
                 unless_removed(client.run::<ops::NodeUncordon>(&request(member)).await)?;
             }
+            for member in
+                surplus.iter().filter(|it| it.role == Role::Master && !unretired.contains(it))
+            {
+                session.say(&format!(
+                    "{0} was lost, and is now a worker; ipfs-kit node promote {0} undoes that",
+                    member.name
+                ));
+            }
             return Err(error);
         }
     }
@@ -145,7 +153,7 @@ async fn until_empty<W: Write>(
                     "the drain was cancelled; start the member again, as it may have the last replica"
                 }
                 false => {
-                    "the drain was cancelled; keep more members, or pin or publish with fewer replicas"
+                    "the drain was cancelled; start lost members, keep more members, or pin or publish with fewer replicas"
                 }
             };
             return Ok((moving.pins > 0).then(|| moves::stuck(&now, &moving).hint(hint)));
