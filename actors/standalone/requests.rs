@@ -131,14 +131,14 @@ async fn forward(
     };
     if let Some(root) = &searched {
         replicas::search(ctx, root).await?;
-    } else if let Some(ops::PinLsRequest { after, limit, status, name, .. }) =
+    } else if let Some(ops::PinLsRequest { after, limit, status, name, archived }) =
         request.downcast_mut()
     {
         let limit = *limit.get_or_insert(limits::PAGE_MAX);
         replicas::check_roots(
             ctx,
             after.as_ref(),
-            if status.is_some() || name.is_some() {
+            if status.is_some() || name.is_some() || archived.is_some() {
                 query::SCAN_MAX
             } else {
                 limit.saturating_add(limits::PAGE_MAX)

@@ -2104,6 +2104,7 @@ class Operations:
         self,
         *,
         after: str | None = None,
+        archived: bool | None = None,
         limit: int | None = None,
         name: str | None = None,
         status: Literal["pinned", "partial", "pinning", "surplus", "failed"] | None = None,
@@ -2112,6 +2113,7 @@ class Operations:
         """All pins, by CID.
 
         :param after: Only pins after this root.
+        :param archived: Only archived pins, or only others.
         :param limit: Page size; at most 1000.
         :param name: Only pins whose name contains this.
         :param status: Only pins that currently have this status.
@@ -2177,6 +2179,7 @@ class Operations:
         self,
         *,
         after: str | None = None,
+        archived: bool | None = None,
         limit: int | None = None,
         name: str | None = None,
         status: Literal["pinned", "partial", "pinning", "surplus", "failed"] | None = None,
@@ -2185,6 +2188,7 @@ class Operations:
         """All pins, by CID.
 
         :param after: Only pins after this root.
+        :param archived: Only archived pins, or only others.
         :param limit: Page size; at most 1000.
         :param name: Only pins whose name contains this.
         :param status: Only pins that currently have this status.
@@ -2916,7 +2920,8 @@ class Operations:
         Runs ``pin.known``.
 
         :param cid: Only the pin with this root.
-        :param page: Paging and filters for the listing. Keys: ``after``, ``limit``, ``name``, ``status``.
+        :param page: Paging and filters for the listing. Keys: ``after``, ``archived``, ``limit``, ``name``,
+            ``status``.
         :return: A result with ``items``, ``next``.
         """
 
@@ -2944,6 +2949,7 @@ class Operations:
         self,
         *,
         after: str | None = None,
+        archived: bool | None = None,
         limit: int | None = None,
         name: str | None = None,
         status: Literal["pinned", "partial", "pinning", "surplus", "failed"] | None = None,
@@ -2954,6 +2960,7 @@ class Operations:
         Runs ``pin.ls``.
 
         :param after: Only pins after this root.
+        :param archived: Only archived pins, or only others.
         :param limit: Page size; at most 1000.
         :param name: Only pins whose name contains this.
         :param status: Only pins that currently have this status.

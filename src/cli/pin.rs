@@ -271,11 +271,17 @@ async fn known_pin(client: &Client, cid: &Cid) -> Result<PinInfo, CliError> {
 }
 
 async fn ls<W: Write>(session: &mut Session<W>, args: PinLsArgs) -> VerbResult {
-    let status = args.status.map(Into::into);
+    let status = args.status.map(Into::into).or(args.archived.then_some(PinStatusKind::Pinned));
     let mut left = args.limit.map_or(usize::MAX, |limit| limit.try_into().unwrap_or(usize::MAX));
     let shows_system = args.all || args.name.is_some() || session.out.format() != Format::Table;
     let limit = Some(PAGE_PINS.min(left));
-    let mut request = PinLsRequest { after: args.after, limit, name: args.name, status };
+    let mut request = PinLsRequest {
+        after: args.after,
+        limit,
+        name: args.name,
+        status,
+        archived: args.archived.then_some(true),
+    };
     // The first page comes before the first byte, so that a failure leaves no half table.
     let said = session.client.run::<PinLs>(&request).await;
     let known = known_pins(&session.client, &request);

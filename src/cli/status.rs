@@ -80,7 +80,16 @@ fn pins(row: &Value) -> String {
     let Some(by_status) = row["pins"]["by_status"].as_object() else {
         return viewed(row, |view| view["pins"].to_string());
     };
-    let counts = by_status.iter().filter_map(|(state, count)| Some((state, count.as_u64()?)));
+    let archived = row["pins"]["archived"].as_u64().unwrap_or(0);
+    let counts = by_status
+        .iter()
+        .filter_map(|(state, count)| {
+            Some((
+                state.as_str(),
+                count.as_u64()?.saturating_sub(if state == "pinned" { archived } else { 0 }),
+            ))
+        })
+        .chain([("archived", archived)]);
     let total: u64 = counts.clone().map(|(_, count)| count).sum();
     let each =
         counts.filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}"));

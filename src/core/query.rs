@@ -261,6 +261,7 @@ pub fn visible_page(
         };
         let is_asked_for = (part.is_empty() || is_called())
             && !state.is_internal(&pin.spec.cid)
+            && request.archived.is_none_or(|it| it == (pin.spec.replicas_max == 0))
             && request.status.is_none_or(|status| pin_status(state, away, &pin).0 == status);
         if is_asked_for {
             items.extend(visible_pin(state, away, &pin, visibility));

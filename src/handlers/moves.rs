@@ -126,7 +126,12 @@ impl Handles<ops::NodeMoving, Caller> for Context {
             if after.is_none() {
                 moving.jobs = consensus.state.read(|state| drain::jobs(state, node));
                 if moving.pins == 0 {
-                    consensus.state.read(|state| drain::look_at_uploads(state, node, &mut moving));
+                    while let Some(last) = consensus.state.read(|state| {
+                        drain::look_at_uploads(state, node, after, LOOK_PINS, &mut moving)
+                    }) {
+                        after = Some(last);
+                        tokio::task::yield_now().await;
+                    }
                     moving.unassigned =
                         ask_drain_blocker(self, node).await.map(|it| it.to_string());
                 }

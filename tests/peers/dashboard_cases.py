@@ -375,6 +375,13 @@ def remotes_backups_and_archived_pins(network):
     cid = master.text("-q", "add", "--name", "survey", network.file(300_000))
     master.run("pin", "archive", cid)
     tab = log_in(network, master)
+    master.run("add", "--name", "notes", network.file(1000))
+    for state, name in (("archived", "survey"), ("pinned", "notes")):
+        tab.open(f"pins?status={state}", name)
+        tab.see("1", ".chips [aria-current] span")
+        assert [row.split()[0] for row in tab.rows("Pins")] == [name]
+    assert master.text("-q", "pin", "ls", "--archived") == cid
+    assert "1 pinned, 1 archived" in master.text("status")
     tour(tab, "archived", {"pins": ("pins", "archived"), "pin": (f"pin?cid={cid}", f"ipfs-kit pin restore {cid}")})
     tab.see("archived", ".heading")
     assert tab.rows("Remote copies")[0].startswith("offsite stored")

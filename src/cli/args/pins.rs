@@ -210,6 +210,9 @@ pub struct PinLsArgs {
     /// Show only pins with this status
     #[arg(long, value_enum)]
     pub status: Option<PinState>,
+    /// Show only archived pins; damaged ones need `--status failed`
+    #[arg(long)]
+    pub archived: bool,
     /// Maximum number of pins to show
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub limit: Option<u64>,

@@ -69,7 +69,7 @@ async fn ask(client: &Client, Query { page, filter }: &Query) -> Result<Option<L
 pub(super) fn pin_request(after: Option<Cid>, filter: &str) -> PinKnownRequest {
     let status = state_named(filter);
     let name = Some(filter.to_owned()).filter(|name| !name.is_empty() && status.is_none());
-    let page = PinLsRequest { after, limit: Some(PAGE_ROWS), name, status };
+    let page = PinLsRequest { after, limit: Some(PAGE_ROWS), name, status, archived: None };
     PinKnownRequest { cid: filter.parse().ok(), page }
 }
 

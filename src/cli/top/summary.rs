@@ -88,7 +88,8 @@ fn pins(overview: &Overview) -> Option<String> {
     let pins = overview.pins?;
     let all = pins.by_status;
     let by_status = counts(&[
-        (all.pinned, "pinned"),
+        (all.pinned.saturating_sub(pins.archived), "pinned"),
+        (pins.archived, "archived"),
         (all.partial, "partial"),
         (all.pinning, "pinning"),
         (all.surplus, "surplus"),

@@ -44,17 +44,24 @@ pub fn look(
     last.filter(|_| seen == count)
 }
 
-/// Adds the pins that were added through a lost member and reached no holder. The planner keeps it for them.
-pub fn look_at_uploads(state: &ClusterState, node: NodeId, moving: &mut Moving) {
-    if state.members().get(&node).is_some_and(|it| !it.is_present()) {
-        for pin in state.pins_without_replica().filter(|it| only_source(it) == Some(node)) {
-            add_pin(
-                moving,
-                pin,
-                Some(format!("it was added through {node}, which is lost, and has no replica")),
-            );
+/// As [`look`], for the pins that were added through a lost member and reached no holder. The planner keeps it for them.
+pub fn look_at_uploads(
+    state: &ClusterState,
+    node: NodeId,
+    after: Option<Slot>,
+    count: usize,
+    moving: &mut Moving,
+) -> Option<Slot> {
+    state.members().get(&node).filter(|it| !it.is_present())?;
+    let mut last = None;
+    for (slot, pin) in state.pins_without_replica(after).take(count) {
+        last = Some(slot);
+        if only_source(&pin) == Some(node) {
+            let reason = format!("it was added through {node}, which is lost, and has no replica");
+            add_pin(moving, pin, Some(reason));
         }
     }
+    last
 }
 
 fn add_pin(moving: &mut Moving, pin: Pin, obstacle: Option<String>) {

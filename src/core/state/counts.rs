@@ -106,6 +106,9 @@ impl Shape {
             _ => &mut into.by_status.pinning,
         };
         *status += pins;
+        if (self.live, self.max) == (0, 0) {
+            into.archived += pins;
+        }
         if self.live < self.min.min(self.max) {
             self.count_below_minimum(pins, into);
         }
@@ -297,10 +300,17 @@ struct Constrained {
 }
 
 impl ClusterState {
-    /// The pins that need a replica and have no complete one.
-    pub(crate) fn pins_without_replica(&self) -> impl Iterator<Item = Pin> {
+    /// The pins that need a replica and have no complete one, in the order of their slots.
+    pub(crate) fn pins_without_replica(
+        &self,
+        after: Option<Slot>,
+    ) -> impl Iterator<Item = (Slot, Pin)> {
         let groups = self.counters.groups.iter().filter(|(it, _)| it.live == 0 && it.max > 0);
-        groups.flat_map(|(_, pins)| pins).filter_map(|slot| Some(self.pins.at(Slot(slot))?.read()))
+        let mut slots = groups.fold(RoaringBitmap::new(), |all, (_, pins)| all | pins);
+        if let Some(after) = after {
+            slots.remove_range(..=after.0);
+        }
+        slots.into_iter().map(Slot).filter_map(|slot| Some((slot, self.pins.at(slot)?.read())))
     }
 
     /// The replicas that are placed on a member.
@@ -350,6 +360,9 @@ impl ClusterState {
             self.keep_visible(&mut pins, visibility);
             for (shape, number) in down.split(*shape, &(&pins & &below_minimum)) {
                 shape.count_below_minimum(number, &mut counts);
+            }
+            if shape.max == 0 {
+                counts.archived += pins.intersection_len(&all);
             }
             pins -= &all;
             for (shape, number) in down.split(*shape, &pins) {

@@ -11,6 +11,9 @@ use crate::metrics::PinTally;
 pub struct PinSummary {
     /// Pins by their status.
     pub by_status: PinTally,
+    /// Those with the status `pinned` that are archived.
+    #[serde(default)]
+    pub archived: u64,
     /// Pins without a replica on a member that is up, except intact archives and new pins that are being fetched.
     pub unavailable: u64,
     /// Other pins that stay below their minimum, even when the transfers under way have finished.

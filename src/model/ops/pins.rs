@@ -238,6 +238,9 @@ pub struct PinLsRequest {
     /// Only pins that currently have this status.
     #[serde(default)]
     pub status: Option<PinStatusKind>,
+    /// Only archived pins, or only others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archived: Option<bool>,
 }
 
 /// Pins from a master's last known state, available even without quorum.

@@ -52,3 +52,6 @@ export function option(name, value) {
   if (!value) return [];
   return value.startsWith("-") ? [`${name}=${value}`] : [name, value];
 }
+
+// The API counts archived pins as pinned.
+export const pinCounts = (pins) => pins && { ...pins.by_status, pinned: pins.by_status.pinned - pins.archived, archived: pins.archived };

@@ -2,7 +2,7 @@
 
 import { state } from "./api.js";
 import { h } from "./dom.js";
-import { UNKNOWN, bytes, count, duration, plural, rate, sentence, sum } from "./format.js";
+import { UNKNOWN, bytes, count, duration, pinCounts, plural, rate, sentence, sum } from "./format.js";
 import { memberTable } from "./members.js";
 import { alertList, bar, empty, eventText, failure, icon, link, memberLink, muted, panel, prose, scroller, shortCid, toneOf, when } from "./widgets.js";
 
@@ -63,16 +63,17 @@ function membersCard({ members }) {
 }
 
 function pinsCard({ pins, history, transfers }) {
-  const by = pins?.by_status;
+  const by = pinCounts(pins);
   const total = by && sum(Object.values(by));
   const list = (status, text) => link("pins", { status }, text);
   const rows = [
     counted("good", list("pinned", "Pinned"), by?.pinned),
+    by?.archived > 0 && counted("idle", list("archived", "Archived"), by.archived),
     counted("warn", list("partial", "Below target"), by?.partial),
     counted("busy", list("pinning", "Pinning"), by?.pinning),
     counted("bad", list("failed", "Failed"), by?.failed),
   ];
-  const gauge = by ? [["good", by.pinned], ["idle", by.surplus], ["warn", by.partial], ["busy", by.pinning], ["bad", by.failed]] : [];
+  const gauge = by ? [["good", by.pinned], ["idle", by.archived + by.surplus], ["warn", by.partial], ["busy", by.pinning], ["bad", by.failed]] : [];
   const risk = (tone, amount, text) => amount > 0 && h(`span.risk.${tone}`, list(by.pinning ? "pinning" : "failed", `${count(amount)} ${text}`));
   const files = (tone, it, text) => it.count > 0 && h(`span.risk.${tone}`, `${plural(it.count, "file namespace")} ${text}`);
   const risks = pins && [

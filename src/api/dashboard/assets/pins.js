@@ -3,7 +3,7 @@
 import { pinButton, retryButton, unpinButton, uploadButton } from "./actions.js";
 import { attempt, call, isStandalone, state } from "./api.js";
 import { h, href } from "./dom.js";
-import { UNKNOWN, bytes, count, owner, pinName, sentence, sum } from "./format.js";
+import { UNKNOWN, bytes, count, owner, pinCounts, pinName, sentence, sum } from "./format.js";
 import { PAGE_ROWS, chips, facts, failure, filters, heading, input, link, memberLink, muted, outcome, pager, panel, progress, prose, shortCid, status, table, when } from "./widgets.js";
 
 // Progress costs a request to each holder, so a list asks for that of only so many pins.
@@ -11,7 +11,7 @@ const PROGRESS_ROWS = 8;
 const ARCHIVE_KEY = "ipfs-kit.archived";
 // Metadata that a pin's page shows as its state and its remote copies.
 const MARKS = [ARCHIVE_KEY, "ipfs-kit.remote"];
-const STATES = ["pinned", "partial", "pinning", "surplus", "failed"];
+const STATES = ["pinned", "archived", "partial", "pinning", "surplus", "failed"];
 
 const isDown = (replica) => replica.away || replica.liveness === "lost";
 const isComing = (replica) => replica.state === "assigned" && !isDown(replica);
@@ -55,13 +55,16 @@ export const pins = {
   isMoving: (data) => data.done.size > 0,
   async load({ name, status, after }) {
     const request = { name, status, after, limit: PAGE_ROWS };
+    if (status === "archived") Object.assign(request, { status: "pinned", archived: true });
+    // A master of an earlier release counts no archived pins, and refuses the filter.
+    if (status === "pinned" && state.overview?.pins?.archived > 0) request.archived = false;
     const page = await attempt(isStale() ? call("pin.known", { page: request }) : call("pin.ls", request));
     const moving = isStale() ? [] : (page.value?.items.filter(isFetching).slice(0, PROGRESS_ROWS) ?? []);
     const done = await Promise.all(moving.map(async (pin) => [pin.cid, (await attempt(fetched(pin))).value]));
     return { page, done: new Map(done) };
   },
   view({ page, done }, query) {
-    const by = state.overview?.pins?.by_status;
+    const by = pinCounts(state.overview?.pins);
     const choices = [["", "All", by && count(sum(Object.values(by)))], ...STATES.map((it) => [it, sentence(it), by && count(by[it])])];
     const columns = [
       ["Name", (it) => link("pin", { cid: it.cid }, pinName(it.name) || shortCid(it.cid)), "name"],

@@ -53,6 +53,9 @@ fn scan(state: &ClusterState, away: &BTreeSet<NodeId>, visibility: Visibility) -
         if is_shown && !state.is_internal(&pin.spec.cid) {
             let status = query::pin_status(state, away, &pin);
             all.by_status.add(status.0);
+            all.archived += u64::from(
+                status.0 == crate::ops::PinStatusKind::Pinned && pin.spec.replicas_max == 0,
+            );
             match query::risk(state, away, &pin, status) {
                 Some(query::Risk::Unavailable) => all.unavailable += 1,
                 Some(query::Risk::UnderReplicated) => all.under_replicated += 1,
