@@ -27,7 +27,7 @@ NOT_DRAWN = {
     "it makes content unreadable on purpose": "deny.import deny.local.rm deny.stage",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
     "it needs a leecher, and the clusters have none": "pin.adopt",
-    "members keep their roles and are removed only after a drain; the simulator draws that": "node.rm node.role",
+    "members are removed only after a drain; the simulator draws that": "node.rm",
 }
 
 

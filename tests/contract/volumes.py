@@ -1,4 +1,4 @@
-"""The event in which a member restarts under its name on an empty volume, with `up --init`."""
+"""The events in which a member loses its state: it restarts on an empty volume with `up --init`, or is demoted."""
 
 import time
 from contextlib import suppress
@@ -40,6 +40,19 @@ def empty_volume(cluster: Cluster, histories: list[History], step: Step) -> None
         node.unmount()
         take_over(cluster, node)
         cluster.call("cluster.config.set", values={"members.repair_grace": "1m"})
+    check_all(cluster, histories)
+
+
+@event(3, "calm killed", "node.role")
+def change_role(cluster: Cluster, histories: list[History], step: Step) -> None:
+    """There and back twice, so that a worker too is promoted after it has erased its Raft log."""
+    node = cluster.members[1:][step.node % (len(cluster.members) - 1)]
+    for _ in range(4):
+        node.role = "worker" if node.role == "master" else "master"
+        cluster.call("node.role", node=node.name, role=node.role)
+        if step.shape == "killed":
+            node.kill()
+        take_over(cluster, node)
     check_all(cluster, histories)
 
 
