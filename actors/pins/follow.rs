@@ -482,6 +482,9 @@ impl Handler<Written> for FollowActor {
 
     fn handle(&mut self, Written(written): Written, ctx: &mut Ctx<Self>) {
         let (mut inputs, mut voided) = (Vec::with_capacity(written.len()), Vec::new());
+        if let Some((what, Err(reason))) = written.iter().find(|it| it.1.is_err()) {
+            tracing::error!(?what, %reason, "a record failed");
+        }
         for (what, result) in written {
             let receipt =
                 if let Record::Held(it) = &what { self.receipts.remove(&it.cid) } else { None };
@@ -499,7 +502,8 @@ impl Handler<Written> for FollowActor {
                 }
                 (Ok(()), Record::Released(cid)) => inputs.push(Input::Forgotten { cid }),
                 // The tracker asks for the same record again after a while.
-                (Err(reason), what) => tracing::error!(?what, %reason, "a record failed"),
+                (Err(_), Record::Held(held)) => inputs.push(Input::RecordFailed(held.cid)),
+                (Err(_), Record::Released(_)) => {}
             }
         }
         self.drive(ctx, inputs);

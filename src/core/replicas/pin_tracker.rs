@@ -95,6 +95,8 @@ struct Entry {
     alone: bool,
     /// The last fetch covers only the root block of a root that may have links.
     is_direct: bool,
+    /// The fetched content could not be recorded. That is tried again, but another holder should have it too.
+    has_record_failed: bool,
     failures: u32,
     /// When the truth may be reported again; 0: at once.
     report_ms: u64,
@@ -115,6 +117,7 @@ impl Entry {
             record_ms: 0,
             alone: false,
             is_direct: false,
+            has_record_failed: false,
             failures: 0,
             report_ms: 0,
             due_ms: None,
@@ -158,6 +161,9 @@ impl Entry {
         match &self.local {
             Local::Complete => ReplicaState::Pinned,
             Local::GivenUp { reason } => ReplicaState::failed(reason),
+            Local::Recording { .. } if self.has_record_failed => {
+                ReplicaState::failed("the holder cannot record it; its disk is full or failing")
+            }
             _ => ReplicaState::Assigned,
         }
     }

@@ -187,6 +187,8 @@ pub enum Input {
     },
     /// The record is durable.
     Recorded(Held),
+    /// The record of this root could not be written.
+    RecordFailed(Cid),
     /// The forgetting is durable.
     Forgotten {
         /// The root.

@@ -50,6 +50,7 @@ impl PinTracker {
                     entry.record_ms = 0;
                 }
             }),
+            Input::RecordFailed(cid) => self.advance(&cid, |entry| entry.has_record_failed = true),
             Input::Forgotten { cid } => self.advance(&cid, |entry| {
                 if matches!(entry.local, Local::Forgetting { .. }) {
                     let is_wanted = matches!(entry.want, Want::Held(_));
@@ -232,6 +233,7 @@ impl PinTracker {
         if self.end_fetch(cid, attempt).is_some() {
             self.advance(cid, |entry| {
                 entry.local = Local::Recording { again_ms: 0 };
+                entry.has_record_failed = false;
             });
         }
     }

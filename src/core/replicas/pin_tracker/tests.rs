@@ -138,6 +138,18 @@ fn an_unanswered_record_is_written_again() {
 }
 
 #[test]
+fn a_record_that_fails_is_reported_and_written_again() {
+    let mut node = Node::new(Config::default());
+    let attempt = Node::attempt(&node.step(Input::Desired(desire(1, 10))));
+    node.step(Input::FetchDone { cid: cid(1), attempt });
+    let failed = ReplicaState::failed("the holder cannot record it; its disk is full or failing");
+    assert_eq!(node.step(Input::RecordFailed(cid(1))), [report(1, 10, failed.clone())]);
+    node.step(Input::Desired(Desire { committed: failed, ..desire(1, 10) }));
+    assert_eq!(node.wake(), [record(1, 10)]);
+    assert_eq!(node.step(Input::Recorded(held(1, 10))), [report(1, 10, ReplicaState::Pinned)]);
+}
+
+#[test]
 fn transient_failures_back_off_and_end_in_a_reported_failure() {
     let config = Config::default();
     let mut node = Node::new(config);
