@@ -7,6 +7,7 @@ use ipfs_kit_store::disk::Disk;
 use tokio::sync::oneshot;
 
 use crate::api;
+use crate::cluster::monitoring::Expelled;
 use crate::content::leases::LeaseVerdict;
 use crate::node::ended::end_once;
 use crate::node::farewell::Farewell;
@@ -80,8 +81,10 @@ impl RunningNode {
             Ok(ended) = &mut self.ended => ended,
             exit = self.root.wait() => Ended::Exit(exit),
         };
-        // That is no orderly end, even if it is stopped now.
-        self.runs = None;
+        // Stopping now makes no failure an orderly end. A change of epoch or membership is no failure.
+        if !matches!(ended, Ended::Expelled(Expelled::Follows(_) | Expelled::NotAMember)) {
+            self.runs = None;
+        }
         ended
     }
 

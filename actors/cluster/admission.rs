@@ -202,6 +202,12 @@ impl Admissions {
                     format!("unexpected outcome of joining: {other:?}"),
                 );
             }
+            // This refusal implies a valid token.
+            Ok(Err(SubmitError::Refused(Refusal::AlreadyMember { node })))
+                if self.consensus.state.read(|state| state.may_rejoin(node)) =>
+            {
+                node
+            }
             Ok(Err(SubmitError::Refused(refusal))) => return explain(refusal),
             Ok(Err(error)) => return refused(Code::NoQuorum, error.to_string()),
             Err(error) => return refused(Code::Busy, error.to_string()),

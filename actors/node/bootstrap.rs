@@ -29,7 +29,7 @@ use crate::ports::{Clock, Entropy, Inbound, Network, NetworkError};
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
     #[error(
-        "most masters of cluster {0} have lost their data, so it has no quorum and cannot admit this node"
+        "the seeds lead to no quorum of cluster {0}: all of them, or most masters, have lost their data"
     )]
     QuorumLost(ClusterId),
     #[error("the cluster refused this node: {reason}")]

@@ -165,7 +165,8 @@ impl Router {
     fn newer_history(&self, newer: Newer) {
         let role = self.view.read(|view| view.members().get(&newer.by).map(|m| m.spec.role));
         if !role.is_some_and(rights::may_expel) {
-            tracing::warn!(by = %newer.by, "not believed: who is no master speaks of a newer history");
+            tracing::warn!(by = %newer.by, "a member that is not known as a master has a newer epoch; if it was recovered, \
+                rejoin with a token from it; see docs/guides/recovery.md");
             return;
         }
         tracing::warn!(by = %newer.by, epoch = newer.epoch, "a master goes on in a newer history of the cluster");

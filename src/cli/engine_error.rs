@@ -95,15 +95,20 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::Recover(error) => recover_hint(error),
         EngineError::Threads(_) | EngineError::Gateways(_) => (Code::Start, None),
     };
-    said(code, error, if is_disk_full(error) { Some(DISK_FULL.into()) } else { hint })
+    match (is_disk_full(error), code) {
+        (true, Code::Corrupt) => said(Code::Store, error, Some(DISK_FULL.into())),
+        (true, _) => said(code, error, Some(DISK_FULL.into())),
+        (false, _) => said(code, error, hint),
+    }
 }
 
 fn bootstrap_error(error: &EngineError, cause: &BootstrapError) -> CliError {
     let (code, hint): (AnyCode, _) = match cause {
         BootstrapError::QuorumLost(_) => (
             Code::NoQuorum.into(),
-            "no new cluster was founded; mount the masters' volumes again, or run ipfs-kit cluster recover on a \
-master that has its data, or restore a backup; see docs/guides/unattended.md",
+            "no new cluster was founded; if other masters are running, add them to cluster.seeds; otherwise mount \
+             the masters' volumes again, or run ipfs-kit cluster recover on a \
+             master that has its data, or restore a backup; see docs/guides/unattended.md",
         ),
         BootstrapError::Refused { code, .. } => (
             code.clone(),
@@ -142,8 +147,9 @@ fn refused_hint(code: &AnyCode) -> Option<String> {
     let hint = match code.known()? {
         Code::Mismatch => "the token belongs to a different cluster than the one at that address",
         Code::Conflict => {
-            "the token is still valid: set a different name in this node's config.yaml, or remove the other \
-             member with ipfs-kit node rm, then run ipfs-kit up again"
+            "the token is still valid: if the name is taken, set a different name in this node's config.yaml, or \
+             remove the other member with ipfs-kit node rm, then run ipfs-kit up again; a node that is or was \
+             this member needs a new data directory"
         }
         Code::Token => {
             "create a new token on a master (ipfs-kit cluster token create) and pass it to ipfs-kit init --join \

@@ -112,15 +112,17 @@ pub async fn offline<W: Write>(
             Ok(settings) => restore(globals, output, &settings, args).await,
             Err(error) => Err(error.into()),
         }),
-        ClusterCommand::Recover => Some(match settings() {
+        ClusterCommand::Recover => Some(match settings().map(history::with_stored_name) {
             Ok(settings) => recover(globals, output, &settings).await,
             Err(error) => Err(error.into()),
         }),
-        ClusterCommand::Rejoin { join } => Some(match (settings(), join) {
-            (Ok(settings), None) => rejoin(globals, output, &settings).await,
-            (Ok(settings), Some(token)) => rejoin_with(globals, output, &settings, token).await,
-            (Err(error), _) => Err(error.into()),
-        }),
+        ClusterCommand::Rejoin { join } => {
+            Some(match (settings().map(history::with_stored_name), join) {
+                (Ok(settings), None) => rejoin(globals, output, &settings).await,
+                (Ok(settings), Some(token)) => rejoin_with(globals, output, &settings, token).await,
+                (Err(error), _) => Err(error.into()),
+            })
+        }
         _ => None,
     }
 }

@@ -194,6 +194,15 @@ pub fn rejoin(settings: &Settings) -> Result<Newer, EngineError> {
     Ok(newer)
 }
 
+/// Gives a stopped member its stored name, if that came from a service's environment, which a command lacks.
+pub fn with_stored_name(settings: Settings) -> Settings {
+    let place = crate::volume::is_marked(&settings.folder).then(|| Place::open(&settings));
+    // The command reports why it can't be opened.
+    let Some(Ok(Place { membership, .. })) = place else { return settings };
+    let own = membership.members.into_iter().find(|it| it.id == membership.node);
+    Settings { name: own.map_or(settings.name, |it| it.spec.name), ..settings }
+}
+
 /// Lets a stopped member join a cluster in a newer epoch with a token, and keep what it holds. Only the last write counts:
 /// until then the node is as it was, and the same token admits it again.
 pub async fn rejoin_with(
@@ -215,16 +224,6 @@ pub async fn rejoin_with(
     let incarnation = next_incarnation(&settings.folder, &place.disk, &place.key)?;
     let runtime = tokio::runtime::Handle::current();
     let threads = Threads::start(runtime.clone()).map_err(EngineError::Threads)?;
-    // Its name may come from the service's environment, which this command lacks.
-    let own = before
-        .members
-        .iter()
-        .find(|it| it.id == before.node)
-        .filter(|_| crate::volume::is_marked(&settings.folder));
-    let settings = &Settings {
-        name: own.map_or(&settings.name, |it| &it.spec.name).clone(),
-        ..settings.clone()
-    };
     let admitted = joining::ask(settings, incarnation, (&threads, &runtime), token, role).await?;
     remove_join_token(&settings.folder)?;
     history::enter(&place.disk, &place.key, &admitted.membership).map_err(RecoverError::from)?;

@@ -184,6 +184,31 @@ async fn content_that_the_last_master_never_heard_of_is_pinned_again() {
 }
 
 #[tokio::test]
+async fn a_worker_that_saw_the_recovered_master_demoted_rejoins_with_a_token() {
+    let place = Place::new();
+    let [first, second, third] = masters(&place).await;
+    let worker = place.worker("w", &first).await;
+    let on_worker = ["--replicas", "1", "--on", "n4"];
+    let known = add(&third, &place, "known", &on_worker).await;
+    let left = third.stopped().await;
+    first.says(&["--yes", "node", "role", "n3", "worker"]).await;
+    let late = add(&worker, &place, "late", &on_worker).await;
+    let folder = worker.stopped().await;
+    drop((first, second));
+
+    assert!(kit(&left, &["cluster", "recover", "--yes"], &[]).await.status.success());
+    let master = Node::up(&left, &[]).await;
+    let rejoined =
+        kit(&folder, &["cluster", "rejoin", "--join", &master.token(&[]).await], &[]).await;
+    assert!(rejoined.stdout.contains("w is n4"), "{rejoined:?}");
+    let _worker = Node::up(&folder, &[]).await;
+    for (cid, name) in [(known, "known"), (late, "late")] {
+        master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] != 0).await;
+        assert_eq!(master.says(&["cat", &cid]).await, format!("content of {name}"));
+    }
+}
+
+#[tokio::test]
 async fn a_backup_does_not_replace_what_was_claimed_since() {
     let place = Place::new();
     let master = place.master("m").await;

@@ -125,7 +125,7 @@ async fn one_cluster_outlives_new_addresses_and_wiped_volumes_until_most_masters
     }
     let survivor = nodes.remove(0).stopped().await;
     let recovered = kit(&survivor, &["--yes", "cluster", "recover"], &[]).await;
-    assert!(recovered.status.success(), "{recovered:?}");
+    assert!(recovered.status.success() && recovered.stdout.contains("(m2)"), "{recovered:?}");
     let masters = [0, 1, 2].map(|at| fleet.spawn(at, &[]));
     fleet.is_whole(&masters[0]).await;
     assert_eq!(masters[0].says(&["cat", &root]).await, "kept");

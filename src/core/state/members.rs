@@ -84,6 +84,13 @@ impl ClusterState {
         }
     }
 
+    /// Whether a member that shows a valid token is told its number again. After a recovery, that is the way back for one
+    /// that does not trust the new master. A voter might have lost its log.
+    pub fn may_rejoin(&self, node: NodeId) -> bool {
+        let is_out = |it: &Member| it.spec.role != Role::Master && it.raft == RaftStanding::None;
+        self.epoch() > 1 && self.members.get(&node).is_some_and(is_out)
+    }
+
     pub(super) fn judge_member_op(&self, op: &MemberOp) -> Result<(), Refusal> {
         let is_unchanged = |old: &Member| match self.member(old.id)? == old {
             true => self.plan_records(TableId::RETIRED, &[retirement(old)]).map(drop),
