@@ -7,7 +7,7 @@ use std::time::Duration;
 use ipfs_kit_client::Error;
 use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::member::Role;
+use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::ops::{
     Masters, Moving, NodeDrain, NodeForecast, NodeInfo, NodeMoving, NodeRequest, NodeRole,
     NodeRoleRequest, NodeShow, RoleForecast, RoleStep,
@@ -51,7 +51,17 @@ pub async fn change<W: Write>(session: &mut Session<W>, node: String, to: Role) 
     let found = find(session, node).await?;
     if found.role == to || (to == Role::Worker && found.role == Role::Leecher) {
         let is = if to == Role::Master { "already a master" } else { "not a master" };
-        session.say(&format!("{} is {is}: nothing to do", whom(&found)));
+        let last = if to == Role::Master { RoleStep::Vote } else { RoleStep::Swap };
+        let found = if found.role != to
+            || last.is_done(&found, to)
+            || (to != Role::Master && is_down(&found))
+        {
+            session.say(&format!("{} is {is}: nothing to do", whom(&found)));
+            found
+        } else {
+            session.say(&format!("waiting until {} runs as a {to}", whom(&found)));
+            follow(session, &NodeRoleRequest { node: found.peer, role: to }, &[last], true).await?
+        };
         session.print(&found, MEMBER, "/role")?;
         return Ok(Done::Fully);
     }
@@ -69,7 +79,7 @@ pub async fn change<W: Write>(session: &mut Session<W>, node: String, to: Role) 
              back; ipfs-kit node show {node} shows the progress"
         )),
     };
-    let info = follow(session, &request, &forecast).await?;
+    let info = follow(session, &request, &forecast.steps, false).await?;
     watching.done();
     session.print(&info, MEMBER, "/role")?;
     Ok(Done::Fully)
@@ -103,16 +113,21 @@ fn can_lose(masters: &Masters) -> String {
     }
 }
 
-/// Has the role changed, and names each step as it happens.
-async fn follow<W: Write>(
+fn is_down(member: &NodeInfo) -> bool {
+    member.away || member.liveness == Liveness::Lost
+}
+
+/// Has the role changed unless that `is_committed`, and names each step as it happens.
+pub(super) async fn follow<W: Write>(
     session: &Session<W>,
     request: &NodeRoleRequest,
-    forecast: &RoleForecast,
+    steps: &[RoleStep],
+    mut is_committed: bool,
 ) -> Result<NodeInfo, CliError> {
-    let mut steps = forecast.steps.iter().copied().peekable();
+    let mut steps = steps.iter().copied().peekable();
     let asking = session.client.run::<NodeRole>(request);
     tokio::pin!(asking);
-    let mut is_committed = false;
+
     let show = NodeRequest { node: request.node.clone() };
     loop {
         tokio::select! {
@@ -124,11 +139,28 @@ async fn follow<W: Write>(
             () = tokio::time::sleep(LOOK_EVERY) => {}
         }
         let Some(info) = shown(session.client.run::<NodeShow>(&show).await)? else { continue };
-        let is_done = |step: &RoleStep| step.is_done(&info, forecast.to);
+        let is_done = |step: &RoleStep| step.is_done(&info, request.role);
         while let Some(step) = steps.next_if(is_done) {
-            session.say(&format!("{} {}", info.name, step.words(forecast.to)));
+            session.say(&format!("{} {}", info.name, step.words(request.role)));
         }
         if is_committed && steps.peek().is_none() {
+            return Ok(info);
+        }
+        if is_committed && info.role != request.role {
+            let what = format!("{} was made a {} meanwhile", info.name, info.role);
+            return Err(CliError::new(Code::Conflict, what)
+                .hint("run the command again if you still want the change"));
+        }
+        if is_committed && info.liveness == Liveness::Lost && request.role == Role::Master {
+            let what = format!("{} is lost, and does not vote yet", info.name);
+            return Err(CliError::new(Code::Conflict, what)
+                .hint("start it to finish the promotion, or demote it"));
+        }
+        if is_committed && is_down(&info) && request.role != Role::Master {
+            session.say(&format!(
+                "{} is down; it keeps its copy of the cluster state until it returns as a {}",
+                info.name, request.role
+            ));
             return Ok(info);
         }
     }

@@ -114,9 +114,14 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
     }
     for member in surplus {
         let now = unless_removed(client.run::<ops::NodeShow>(&request(member)).await)?;
-        if now.is_some_and(|it| it.role == Role::Master) {
-            let request = NodeRoleRequest { node: member.peer.clone(), role: Role::Worker };
-            client.run::<ops::NodeRole>(&request).await?;
+        if let Some(now) = now.filter(|it| it.role == Role::Master || it.runs == Some(Role::Master))
+        {
+            let request =
+                NodeRoleRequest { node: member.peer.clone(), role: now.role.min(Role::Worker) };
+            let is_committed = now.role != Role::Master;
+            unless_removed(
+                moves::follow(session, &request, &[ops::RoleStep::Swap], is_committed).await,
+            )?;
         }
     }
     Ok(())

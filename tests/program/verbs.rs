@@ -89,6 +89,41 @@ async fn members_are_promoted_and_demoted_step_by_step_and_serve_all_the_time() 
 }
 
 #[tokio::test]
+async fn a_change_of_role_succeeds_only_once_the_member_has_made_it_or_is_down() {
+    let place = Place::new();
+    let first = place.master("m1").await;
+    let second = place.worker("w1", &first).await;
+    for (node, name, verb, role) in
+        [(&second, "w1", "promote", "master"), (&first, "m1", "demote", "worker")]
+    {
+        let master = if verb == "promote" { &first } else { &second };
+        let obstacle = node.folder.join("role.tmp");
+        std::fs::create_dir(&obstacle).unwrap();
+        for _ in 0..2 {
+            let ended = master.run(&["--yes", "--timeout=3s", "node", verb, name]).await;
+            assert!(ended.stderr.contains("E_TIMEOUT"), "{ended:?}");
+        }
+        std::fs::remove_dir(obstacle).unwrap();
+        master.says(&["--yes", "node", verb, name]).await;
+        node.until(&["status"], |it| it["role"] == role).await;
+    }
+    second.says(&["--yes", "node", "promote", "m1"]).await;
+    let third = place.member("m3", &second, "master").await;
+    second.says(&["node", "promote", "m3"]).await;
+    third.stop().await;
+    assert!(told(&second.run(&["--yes", "node", "demote", "m3"]).await).contains("m3 is down"));
+
+    let fourth = place.worker("w4", &second).await;
+    std::fs::create_dir(fourth.folder.join("role.tmp")).unwrap();
+    let undo = async {
+        second.until(&["node", "show", "w4"], |it| it["role"] == "master").await;
+        second.says(&["--yes", "node", "role", "w4", "worker"]).await;
+    };
+    let (ended, ()) = tokio::join!(second.run(&["--yes", "node", "promote", "w4"]), undo);
+    assert!(ended.stderr.contains("was made a worker meanwhile"), "{ended:?}");
+}
+
+#[tokio::test]
 async fn a_cordoned_member_gets_nothing_new_and_a_drained_one_gives_everything_away() {
     let place = Place::new();
     let master = place.master("m1").await;

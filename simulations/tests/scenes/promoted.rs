@@ -243,14 +243,17 @@ fn a_slow_leader_that_is_demoted_is_not_declared_lost() {
 
 /// A file that has these bytes in its first 4 MiB.
 fn file_with(disk: &dyn Disk, dir: &str, bytes: &[u8]) -> Option<String> {
-    disk.list(dir).unwrap().into_iter().find_map(|entry| {
+    disk.list(dir).expect("the disk works").into_iter().find_map(|entry| {
         let path = join(dir, &entry.name);
         if entry.kind == ListedKind::Dir {
             return file_with(disk, &path, bytes);
         }
         let mut content = vec![0; 4 << 20];
-        let len =
-            disk.open(&path, Open::Read, Io::Buffered).unwrap().read_at(0, &mut content).unwrap();
+        let len = disk
+            .open(&path, Open::Read, Io::Buffered)
+            .expect("the disk works")
+            .read_at(0, &mut content)
+            .expect("the disk works");
         content[..len].windows(bytes.len()).any(|it| it == bytes).then_some(path)
     })
 }

@@ -126,7 +126,10 @@ impl RoleStep {
             Self::GiveUpVote => member.raft != RaftStanding::Voter,
             Self::LeaveRaft => member.raft == RaftStanding::None,
             Self::Role => member.role == to,
-            Self::Swap => member.runs.is_none_or(|running| running == to),
+            // Earlier releases do not say what they run, and a new leader has yet to hear it.
+            Self::Swap => {
+                member.runs.map_or(member.heard_ms_ago.is_some(), |running| running == to)
+            }
             Self::Learner => member.raft != RaftStanding::None,
             Self::Vote => member.raft == RaftStanding::Voter,
         }
