@@ -239,7 +239,8 @@ pub struct PinLsRequest {
     #[serde(default)]
     pub status: Option<PinStatusKind>,
     /// Only archived pins, or only others.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Option<bool>")]
     pub archived: Option<bool>,
 }
 
