@@ -194,7 +194,9 @@ async fn use_everything(stage: &mut Stage, host: HostId, cid: &Cid) -> Result<()
         ..AddOptions::default()
     };
     let other = if host == OTHER_WORKER { WORKER } else { OTHER_WORKER };
-    for (at, copies) in [(host, 2), (other, 3)] {
+    // Only the holders of the first add get a push, so on some days that has to be every worker.
+    let first = if number.is_multiple_of(2) { 3 } else { 2 };
+    for (at, copies) in [(host, first), (other, 3)] {
         let adding = client::add(&cluster, &ledger, at, Content::of(seed, number), options(copies));
         // Known by its effect or not at all.
         let _ = stage.during(adding).await?;
