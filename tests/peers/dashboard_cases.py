@@ -380,7 +380,8 @@ def remotes_backups_and_archived_pins(network):
         tab.open(f"pins?status={state}", name)
         tab.see("1", ".chips [aria-current] span")
         assert [row.split()[0] for row in tab.rows("Pins")] == [name]
-    assert master.text("-q", "pin", "ls", "--archived") == cid
+    listed = master.text("pin", "ls", "--archived")
+    assert ("survey" in listed, "notes" in listed) == (True, False), listed
     assert "1 pinned, 1 archived" in master.text("status")
     tour(tab, "archived", {"pins": ("pins", "archived"), "pin": (f"pin?cid={cid}", f"ipfs-kit pin restore {cid}")})
     tab.see("archived", ".heading")
