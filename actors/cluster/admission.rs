@@ -68,11 +68,9 @@ impl Admissions {
                     format!("its secret does not admit this {}", spec.role),
                 ));
             }
-            // It would get its old number, without the log and the vote that belong to it.
+
             SeedRequest::Join { only: None, .. } if self.has_run(from) => {
-                let reason =
-                    "it has a member's key but not its state; restore or empty its whole volume";
-                return SeedReply::Decided(refused(Code::Identity, reason.into()));
+                return SeedReply::Decided(lost_state());
             }
             SeedRequest::Join { spec, only } => {
                 // The cluster may have no quorum without it.
@@ -92,7 +90,7 @@ impl Admissions {
         SeedReply::Member { known, has_quorum: self.outlook.check_quorum().is_ok(), reason }
     }
 
-    /// A member reports its host when it first starts.
+    /// A member reports its host when it first starts in an epoch.
     fn has_run(&self, key: PeerKey) -> bool {
         self.outlook.view.read(|view| {
             let member = view.members().values().find(|it| it.spec.key == key);
@@ -185,7 +183,12 @@ impl Admissions {
             let failure = refusal_failure(&self.explain(refusal, &request));
             refused(failure.code, failure.message)
         };
-        self.commit(op, &request.spec, explain).await
+        match self.commit(op, &request.spec, explain).await {
+            JoinReply::Welcome { node, .. } if self.consensus.state.read(|it| it.has_run(node)) => {
+                lost_state()
+            }
+            reply => reply,
+        }
     }
 
     async fn commit(
@@ -235,6 +238,12 @@ impl Admissions {
         let dials = futures_util::future::join_all(dials).await;
         dials.into_iter().flatten().collect()
     }
+}
+
+/// The node would get its old number, without the log and the vote that belong to it.
+fn lost_state() -> JoinReply {
+    let reason = "it has a member's key but not its state; restore or empty its whole volume";
+    refused(Code::Identity, reason.into())
 }
 
 fn refused(code: impl Into<AnyCode>, reason: String) -> JoinReply {

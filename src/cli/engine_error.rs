@@ -145,6 +145,9 @@ fn said(code: impl Into<AnyCode>, error: &EngineError, hint: Option<String>) -> 
 /// What to do about a node that the cluster does not admit.
 fn refused_hint(code: &AnyCode) -> Option<String> {
     let hint = match code.known()? {
+        Code::Identity => {
+            "join with a new data directory; if the name is taken, first remove the old member with ipfs-kit node rm"
+        }
         Code::Mismatch => "the token belongs to a different cluster than the one at that address",
         Code::Conflict => {
             "the token is still valid: if the name is taken, set a different name in this node's config.yaml, or \

@@ -246,6 +246,11 @@ impl Member {
         format!("{} ({})", self.id, self.spec.name)
     }
 
+    /// Whether it is neither a master nor still a voter or learner.
+    pub fn is_out_of_raft(&self) -> bool {
+        self.spec.role != Role::Master && self.raft == RaftStanding::None
+    }
+
     /// Whether its copies count as present.
     pub fn is_present(&self) -> bool {
         !matches!(self.liveness, Liveness::Lost)

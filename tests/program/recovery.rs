@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::harness::{Node, Place, free_address, kit, spawn_kit, up_ends};
 use super::leadership::masters;
+use super::unattended::keep_only_identity;
 
 async fn add(node: &Node, place: &Place, name: &str, options: &[&str]) -> String {
     let file = place.file(name, format!("content of {name}"));
@@ -201,11 +202,31 @@ async fn a_worker_that_saw_the_recovered_master_demoted_rejoins_with_a_token() {
     let rejoined =
         kit(&folder, &["cluster", "rejoin", "--join", &master.token(&[]).await], &[]).await;
     assert!(rejoined.stdout.contains("w is n4"), "{rejoined:?}");
-    let _worker = Node::up(&folder, &[]).await;
+    let worker = Node::up(&folder, &[]).await;
     for (cid, name) in [(known, "known"), (late, "late")] {
         master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] != 0).await;
         assert_eq!(master.says(&["cat", &cid]).await, format!("content of {name}"));
     }
+    assert_key_alone_is_refused(&master, worker, &master.token(&[]).await).await;
+}
+
+/// Deletes the state of the newest member, and has it join again.
+async fn assert_key_alone_is_refused(master: &Node, member: Node, token: &str) {
+    let has_run =
+        |it: &Value| it["members"].as_array().unwrap().last().unwrap()["host"].is_string();
+    master.until(&["cluster", "describe"], has_run).await;
+    let folder = member.stopped().await;
+    keep_only_identity(&folder);
+    assert!(kit(&folder, &["init", "--join", token], &[]).await.status.success());
+    up_ends(&folder, &[]).await.refused(8, "E_IDENTITY", &["a member's key but not its state"]);
+}
+
+#[tokio::test]
+async fn a_token_does_not_readmit_a_master_that_lost_its_log() {
+    let place = Place::new();
+    let [first, _second, third] = masters(&place).await;
+    let token = std::fs::read_to_string(third.folder.with_extension("token")).unwrap();
+    assert_key_alone_is_refused(&first, third, &token).await;
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! `up --init`, configured by its environment alone, on volumes that get wiped and moved.
 
 use std::fs;
+use std::path::Path;
 
 use serde_json::Value;
 
@@ -280,6 +281,17 @@ async fn a_member_that_was_lost_and_drained_before_it_was_retired_is_removed() {
     nodes[0].until(&["node", "ls"], |it| it.get(2).is_none()).await;
 }
 
+pub fn keep_only_identity(volume: &Path) {
+    for path in fs::read_dir(volume).unwrap().map(|it| it.unwrap().path()) {
+        if !["identity.key", "version", "api.token", "config.yaml"]
+            .iter()
+            .any(|it| path.ends_with(it))
+        {
+            fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path)).unwrap();
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_master_that_kept_only_its_key_does_not_vote_again() {
     let fleet = Fleet::new(&["m0", "m1", "m2"]).await;
@@ -289,15 +301,7 @@ async fn a_master_that_kept_only_its_key_does_not_vote_again() {
             (0..3).all(|at| it["members"][at]["host"].is_string())
         })
         .await;
-    let volume = nodes.remove(2).folder_after_kill().await;
-    for path in fs::read_dir(volume).unwrap().map(|it| it.unwrap().path()) {
-        if !["identity.key", "version", "api.token", "config.yaml"]
-            .iter()
-            .any(|it| path.ends_with(it))
-        {
-            fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path)).unwrap();
-        }
-    }
+    keep_only_identity(&nodes.remove(2).folder_after_kill().await);
     fleet
         .spawn(2, &[("IPFS_KIT_API_LISTEN", "127.0.0.1:0")])
         .has_written("a member's key but not its state")

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::follow::View;
 use crate::id::NodeId;
-use crate::member::{Member, RaftStanding, Role};
+use crate::member::{Member, Role};
 
 /// A role, and up to where the view reached that had it committed.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -50,6 +50,5 @@ pub fn first_role(node: NodeId, taken: Option<&Taken>, view: &View) -> Option<Ro
 /// Whether the view has reached `index`, and shows the node neither as a master nor in Raft.
 #[must_use]
 pub fn is_out_of_raft(node: NodeId, view: &View, index: u64) -> bool {
-    let is_out = |it: &Member| it.spec.role != Role::Master && it.raft == RaftStanding::None;
-    view.index() >= index && view.members().get(&node).is_some_and(is_out)
+    view.index() >= index && view.members().get(&node).is_some_and(Member::is_out_of_raft)
 }

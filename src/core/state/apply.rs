@@ -220,7 +220,7 @@ impl ClusterState {
             window.close();
         }
         self.put_member(node, None, out);
-        self.remove_record(TableId::HOSTS, node.0.to_string(), out)?;
+        self.forget_host(node, out)?;
         self.edit_records(offers::plan_removal(self.records(), node).unwrap_or_default(), out)
     }
 

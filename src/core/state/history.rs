@@ -125,6 +125,7 @@ impl ClusterState {
                 member.raft = RaftStanding::Voter;
                 member.liveness = Liveness::Alive;
             } else {
+                self.forget_host(member.id, &mut Vec::new())?;
                 member.raft = RaftStanding::None;
                 if member.spec.role == Role::Master {
                     member.spec.role = Role::Worker;
@@ -165,6 +166,7 @@ impl ClusterState {
         let members: Vec<NodeId> = self.members.keys().copied().collect();
         for node in members {
             self.put_member(node, None, &mut Vec::new());
+            self.forget_host(node, &mut Vec::new())?;
         }
         self.doubt_replicas();
         match self.admit(first, RaftStanding::Voter, &mut Vec::new())? {

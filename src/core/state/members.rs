@@ -29,6 +29,11 @@ impl ClusterState {
         rows.filter_map(|row| Some((NodeId(row.key.parse().ok()?), &row.value[..]))).collect()
     }
 
+    /// A new epoch does this too, so that a host shows that its member has run in the current one.
+    pub(super) fn forget_host(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
+        self.remove_record(TableId::HOSTS, node.0.to_string(), out)
+    }
+
     pub fn is_retired(&self, node: NodeId) -> bool {
         let member = self.members.get(&node);
         member.is_some_and(|it| {
@@ -85,10 +90,15 @@ impl ClusterState {
     }
 
     /// Whether a member that shows a valid token is told its number again. After a recovery, that is the way back for one
-    /// that does not trust the new master. A voter might have lost its log.
+    /// that does not trust the new master.
     pub fn may_rejoin(&self, node: NodeId) -> bool {
-        let is_out = |it: &Member| it.spec.role != Role::Master && it.raft == RaftStanding::None;
-        self.epoch() > 1 && self.members.get(&node).is_some_and(is_out)
+        self.epoch() > 1 && self.members.get(&node).is_some_and(Member::is_out_of_raft)
+    }
+
+    /// Whether a member that joined with a token has started in this epoch, and so may have voted.
+    pub fn has_run(&self, node: NodeId) -> bool {
+        self.hosts().contains_key(&node)
+            || self.members.get(&node).is_some_and(|it| it.raft == RaftStanding::Voter)
     }
 
     pub(super) fn judge_member_op(&self, op: &MemberOp) -> Result<(), Refusal> {
