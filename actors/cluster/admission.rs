@@ -68,14 +68,15 @@ impl Admissions {
                     format!("its secret does not admit this {}", spec.role),
                 ));
             }
-
             SeedRequest::Join { only: None, .. } if self.has_run(from) => {
                 return SeedReply::Decided(lost_state());
             }
             SeedRequest::Join { spec, only } => {
                 // The cluster may have no quorum without it.
-                let is_founder =
-                    |it: &&Genesis| only.is_none() && it.masters.iter().any(|it| it.key == from);
+                let is_founder = |it: &&Genesis| {
+                    only.is_none()
+                        && self.outlook.view.read(|view| it.has_voter(from, view.members()))
+                };
                 if let Some(genesis) = self.genesis.as_deref().filter(is_founder) {
                     return SeedReply::Founded(genesis.clone());
                 }
@@ -123,6 +124,13 @@ impl Admissions {
                 Code::Mismatch,
                 "it is from another cluster, or from before a recovery".into(),
             ));
+        }
+        // The view may have been behind.
+        let has_run = |state: &ClusterState| {
+            state.member_by_key(&spec.key).is_some_and(|it| state.has_run(it.id))
+        };
+        if only.is_none() && self.consensus.state.read(has_run) {
+            return Ok(lost_state());
         }
         let away = self.outlook.away();
         let op = self

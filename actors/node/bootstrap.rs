@@ -10,7 +10,7 @@ use ipfs_kit_core::cluster::bootstrap::{
     Bootstrap, Genesis, KnownCluster, Round, SeedReply, SeedRequest, Step,
 };
 use ipfs_kit_core::command::Refusal;
-use ipfs_kit_core::error_code::AnyCode;
+use ipfs_kit_core::error_code::{AnyCode, Code};
 use ipfs_kit_core::id::ClusterId;
 use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::proto::JoinReply;
@@ -174,7 +174,10 @@ impl Applicant {
             }
         }
         let replies = join_all(targets.iter().map(|to| self.seeds.ask(to, request))).await;
-        for (at, (reply, (key, addr))) in replies.into_iter().zip(&targets).enumerate() {
+        let mut replies: Vec<_> = replies.into_iter().zip(&targets).enumerate().collect();
+        // A founder answers from its view, so another seed may know that this node has run.
+        replies.sort_by_key(|(_, (reply, _))| !matches!(reply, Ok(SeedReply::Decided(JoinReply::Refused { code, .. })) if code.known() == Some(Code::Identity)));
+        for (at, (reply, (key, addr))) in replies {
             match reply {
                 Ok(SeedReply::Candidate(other)) => {
                     if let Some(known) =

@@ -59,7 +59,8 @@ pub(super) fn node_settings(
         host: Some(settings.host.clone())
             .filter(|it| !it.is_empty())
             .or_else(ipfs_kit_adapters::machine::boot_id)
-            .unwrap_or_default(),
+            // Admission relies on every member reporting one.
+            .unwrap_or_else(|| settings.name.clone()),
         incarnation,
         seed: u64::from_le_bytes(seed) ^ incarnation.0,
         timing,

@@ -165,7 +165,7 @@ codes! {
     Exposed: "E_EXPOSED", Unauthorised, "a secret file, or its directory, is accessible to other users";
     Full: "E_FULL", Failure, status 507, "the node's storage is full";
     Hash: "E_HASH", Usage, "unsupported hash function or digest length";
-    Identity: "E_IDENTITY", Conflict, "the node's identity is in use by another node, was removed, or is unverified";
+    Identity: "E_IDENTITY", Conflict, "the node's identity is in use by another node, was removed, has lost its state, or is unverified";
     Incomplete: "E_INCOMPLETE", Failure, "the DAG is missing blocks";
     Internal: "E_INTERNAL", Failure, "internal error (a bug in ipfs-kit)";
     Interrupted: "E_INTERRUPTED", Interrupted, "interrupted by the user";

@@ -306,6 +306,14 @@ async fn a_master_that_kept_only_its_key_does_not_vote_again() {
         .spawn(2, &[("IPFS_KIT_API_LISTEN", "127.0.0.1:0")])
         .has_written("a member's key but not its state")
         .await;
+    nodes[0].until(&["--yes", "node", "rm", "m2"], |_| true).await;
+    for node in &nodes {
+        node.until(&["node", "ls"], |it| it.get(1).is_some() && it.get(2).is_none()).await;
+    }
+    fleet
+        .spawn(2, &[("IPFS_KIT_API_LISTEN", "127.0.0.1:0")])
+        .has_written("refused this node: this identity was removed")
+        .await;
 }
 
 #[tokio::test]

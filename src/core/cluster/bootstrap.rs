@@ -111,6 +111,14 @@ impl Genesis {
         }
         Ok(state)
     }
+
+    /// Whether the node with this key still has the vote that it was given as a founder.
+    pub fn has_voter(&self, key: PeerKey, members: &BTreeMap<NodeId, Member>) -> bool {
+        let is_founder = |it: &Member| it.id.0 <= self.masters.len() as u64;
+        members
+            .values()
+            .any(|it| it.spec.key == key && it.raft == RaftStanding::Voter && is_founder(it))
+    }
 }
 
 /// The answers of one round that did not admit this node.

@@ -95,10 +95,11 @@ impl ClusterState {
         self.epoch() > 1 && self.members.get(&node).is_some_and(Member::is_out_of_raft)
     }
 
-    /// Whether a member that joined with a token has started in this epoch, and so may have voted.
+    /// Whether a member has started in this epoch, and so may have voted.
     pub fn has_run(&self, node: NodeId) -> bool {
-        self.hosts().contains_key(&node)
-            || self.members.get(&node).is_some_and(|it| it.raft == RaftStanding::Voter)
+        // Founders are voters before they start.
+        let was_promoted = |it: &Member| it.raft == RaftStanding::Voter && it.joined_index > 1;
+        self.hosts().contains_key(&node) || self.members.get(&node).is_some_and(was_promoted)
     }
 
     pub(super) fn judge_member_op(&self, op: &MemberOp) -> Result<(), Refusal> {
