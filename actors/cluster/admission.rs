@@ -52,8 +52,10 @@ impl Admissions {
                 .answer(from, request, async |cap, it| self.answer_seed(from, cap, it).await)
                 .await;
         }
-        let reply = match codec::open(Kind::Join, request, limits::JOIN_BYTES_MAX) {
-            Ok(request) => self.admit(from, request).await,
+        let is_rejoin = request.first() == Some(&(Kind::Rejoin as u8));
+        let kind = if is_rejoin { Kind::Rejoin } else { Kind::Join };
+        let reply = match codec::open(kind, request, limits::JOIN_BYTES_MAX) {
+            Ok(request) => self.admit(from, request, is_rejoin).await,
             Err(error) => refused(Code::Protocol, error.to_string()),
         };
         codec::seal(Kind::Join, &reply).into()
@@ -168,7 +170,7 @@ impl Admissions {
     }
 
     /// Checks what can be checked before a commit, commits, and tells the node who is who.
-    async fn admit(&self, from: PeerKey, request: JoinRequest) -> JoinReply {
+    async fn admit(&self, from: PeerKey, request: JoinRequest, is_rejoin: bool) -> JoinReply {
         if request.spec.key != from {
             let reason = "the connection proves another identity than the request names";
             return refused(Code::Identity, reason.into());
@@ -191,8 +193,14 @@ impl Admissions {
             let failure = refusal_failure(&self.explain(refusal, &request));
             refused(failure.code, failure.message)
         };
+        // A member's own volume may hold the only replicas, so it returns even if its key has been used without it.
+        let is_barred = |state: &ClusterState, node| {
+            state.has_run(node) && !(is_rejoin && state.may_rejoin(node))
+        };
         match self.commit(op, &request.spec, explain).await {
-            JoinReply::Welcome { node, .. } if self.consensus.state.read(|it| it.has_run(node)) => {
+            JoinReply::Welcome { node, .. }
+                if self.consensus.state.read(|it| is_barred(it, node)) =>
+            {
                 lost_state()
             }
             reply => reply,

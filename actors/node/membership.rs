@@ -54,9 +54,10 @@ pub enum JoinFailure {
     EmptyToken,
 }
 
-/// Asks the token's masters, one after the other and again, until one admits this node.
+/// Asks the token's masters, one after the other and again, until one admits this node. `kind` is `Join` or `Rejoin`.
 pub async fn join(
     peers: &dyn Peers,
+    kind: Kind,
     token: &JoinToken,
     spec: &MemberSpec,
     within: Duration,
@@ -70,7 +71,7 @@ pub async fn join(
         return Err(JoinFailure::EmptyToken);
     }
     let request = JoinRequest { token: token.clone(), spec: spec.clone() };
-    let request = Bytes::from(codec::seal(Kind::Join, &request));
+    let request = Bytes::from(codec::seal(kind, &request));
     let until = Instant::now() + within;
     loop {
         let mut tried = Vec::new();

@@ -8,6 +8,7 @@ use ipfs_kit_actors::node::membership::{self, JoinFailure};
 use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::ports::{Network, Peers};
 use ipfs_kit_core::cluster::token::JoinToken;
+use ipfs_kit_core::codec::Kind;
 use ipfs_kit_core::member::MemberSpec;
 
 use crate::world::Host;
@@ -32,7 +33,7 @@ pub async fn join(
     };
     tokio::select! {
         biased;
-        admission = membership::join(&*host.peers, token, spec, JOIN_WITHIN) => {
+        admission = membership::join(&*host.peers, Kind::Join, token, spec, JOIN_WITHIN) => {
             admission.map(|admission| admission.membership)
         }
         never = listening => match never {},

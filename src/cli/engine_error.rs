@@ -112,7 +112,8 @@ fn bootstrap_error(error: &EngineError, cause: &BootstrapError) -> CliError {
         ),
         BootstrapError::Refused { code, .. } => (
             code.clone(),
-            "check role and cluster.seeds; a member that was removed needs an empty data directory",
+            "check role and cluster.seeds; after a recovery or restore, run ipfs-kit cluster rejoin --join, which keeps \
+             the content; a member that was removed needs an empty data directory",
         ),
         BootstrapError::Genesis(_) => (
             Code::Config.into(),
@@ -146,12 +147,13 @@ fn said(code: impl Into<AnyCode>, error: &EngineError, hint: Option<String>) -> 
 fn refused_hint(code: &AnyCode) -> Option<String> {
     let hint = match code.known()? {
         Code::Identity => {
-            "join with a new data directory; if the name is taken, first remove the old member with ipfs-kit node rm"
+            "mount the member's whole data directory, or join with a new one; to rejoin with one from before a \
+             recovery or restore, first demote the member if it is a master"
         }
         Code::Mismatch => "the token belongs to a different cluster than the one at that address",
         Code::Conflict => {
             "the token is still valid: if the name is taken, set a different name in this node's config.yaml, or \
-             remove the other member with ipfs-kit node rm, then run ipfs-kit up again; a node that is or was \
+             remove the other member with ipfs-kit node rm, then run this command again; a node that is or was \
              this member needs a new data directory"
         }
         Code::Token => {

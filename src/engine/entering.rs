@@ -10,6 +10,7 @@ use ipfs_kit_actors::ports::Entrance;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::cluster::token::JoinToken;
+use ipfs_kit_core::codec::Kind;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::member::Role;
@@ -109,7 +110,9 @@ impl Entering {
     /// Only the last step counts: before it the node is alone, and the same token admits it again.
     async fn join(&self, token: &JoinToken, role: Role) -> Result<NodeId, EngineError> {
         let threads = (&*self.executor, &self.runtime);
-        let admitted = joining::ask(&self.settings, self.incarnation, threads, token, role).await?;
+        let admitted =
+            joining::ask(&self.settings, self.incarnation, threads, (Kind::Join, token), role)
+                .await?;
         journal::save_membership(&*self.disk, &admitted.membership)?;
         Ok(admitted.membership.node)
     }

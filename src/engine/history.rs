@@ -13,8 +13,9 @@ use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::cluster::token::JoinToken;
+use ipfs_kit_core::codec::Kind;
 use ipfs_kit_core::id::{NodeId, PeerKey};
-use ipfs_kit_core::level::Level;
+use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::{ClusterState, LeftBehind};
 use ipfs_kit_store::disk::Disk;
@@ -224,7 +225,9 @@ pub async fn rejoin_with(
     let incarnation = next_incarnation(&settings.folder, &place.disk, &place.key)?;
     let runtime = tokio::runtime::Handle::current();
     let threads = Threads::start(runtime.clone()).map_err(EngineError::Threads)?;
-    let admitted = joining::ask(settings, incarnation, (&threads, &runtime), token, role).await?;
+    let kind = if token.level.has(Feature::Hosts) { Kind::Rejoin } else { Kind::Join };
+    let admitted =
+        joining::ask(settings, incarnation, (&threads, &runtime), (kind, token), role).await?;
     remove_join_token(&settings.folder)?;
     history::enter(&place.disk, &place.key, &admitted.membership).map_err(RecoverError::from)?;
     Ok(admitted.membership)

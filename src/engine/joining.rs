@@ -14,6 +14,7 @@ use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_adapters::rival;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::cluster::token::JoinToken;
+use ipfs_kit_core::codec::Kind;
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_store::disk::Disk;
@@ -50,7 +51,7 @@ pub(super) async fn ask(
     settings: &Settings,
     incarnation: Incarnation,
     (threads, runtime): (&Threads, &tokio::runtime::Handle),
-    token: &JoinToken,
+    (kind, token): (Kind, &JoinToken),
     role: Role,
 ) -> Result<Admission, EngineError> {
     check_listen(&settings.listen).await?;
@@ -58,12 +59,13 @@ pub(super) async fn ask(
     let key = PeerKey(keypair.peer_key().into());
     let config = net_config(settings, keypair, incarnation, (token.cluster, token.epoch));
     let network = Arc::new(Libp2pNetwork::new(config, runtime.clone(), threads.apart_runtime()));
-    join(spec_of(settings, key, role), token, &network).await
+    join(spec_of(settings, key, role), kind, token, &network).await
 }
 
 /// Asks the token's masters over a network run of its own, before there is anything to supervise.
 pub(super) async fn join(
     mut spec: MemberSpec,
+    kind: Kind,
     token: &JoinToken,
     network: &Arc<Libp2pNetwork>,
 ) -> Result<Admission, EngineError> {
@@ -79,6 +81,6 @@ pub(super) async fn join(
             ended?;
             Err(NetworkError { reason: "the network stopped while joining".into() }.into())
         }
-        joined = membership::join(&**network, token, &spec, JOIN_WITHIN) => Ok(joined?),
+        joined = membership::join(&**network, kind, token, &spec, JOIN_WITHIN) => Ok(joined?),
     }
 }

@@ -23,6 +23,7 @@ use ipfs_kit_adapters::machine::{Syncs, SystemMachine, TimedDisk, is_volatile};
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_config::{ApiAddress, Settings};
 use ipfs_kit_core::cluster::token::JoinToken;
+use ipfs_kit_core::codec::Kind;
 use ipfs_kit_core::id::{ClusterId, Incarnation, PeerKey};
 use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
@@ -231,7 +232,7 @@ async fn connect(
     let mut admission = None;
     if let (None, Some((token, role)), Some(network)) = (&membership, &joining, &network) {
         let spec = spec_of(settings, key, role.unwrap_or(settings.role));
-        let admitted = joining::join(spec, token, network).await?;
+        let admitted = joining::join(spec, Kind::Join, token, network).await?;
         journal::save_membership(&**disk, &admitted.membership)?;
         membership = Some(admitted.membership.clone());
         admission = Some(admitted);

@@ -36,6 +36,8 @@ pub enum Kind {
     Operation = 10,
     /// A message to or from a seed.
     Seed = 11,
+    /// The join request of a member that has its state, from an earlier epoch.
+    Rejoin = 12,
 }
 
 impl Kind {
@@ -54,6 +56,7 @@ impl Kind {
             | Self::Gossip
             | Self::Join
             | Self::Seed
+            | Self::Rejoin
             | Self::Record
             | Self::Item => 2..=2,
         }

@@ -230,6 +230,44 @@ async fn a_token_does_not_readmit_a_master_that_lost_its_log() {
 }
 
 #[tokio::test]
+async fn a_volume_rejoins_although_its_key_was_used_without_it() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let worker = place.worker("w", &master).await;
+    let cid = add(&worker, &place, "only", &["--replicas", "1", "--on", "w"]).await;
+    let file = place.path("cluster.backup");
+    master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
+    let (whole, stripped, new) = (worker.stopped().await, place.path("key"), place.path("new"));
+    master.kill().await;
+    assert!(
+        std::process::Command::new("cp")
+            .arg("-a")
+            .args([&whole, &stripped])
+            .status()
+            .unwrap()
+            .success()
+    );
+    keep_only_identity(&stripped);
+
+    found(&new).await;
+    assert!(kit(&new, &["cluster", "restore", file.to_str().unwrap()], &[]).await.status.success());
+    let master = Node::up(&new, &[]).await;
+    assert!(
+        kit(&stripped, &["init", "--join", &master.token(&[]).await], &[]).await.status.success()
+    );
+    let empty = Node::up(&stripped, &[]).await;
+    master.until(&["cluster", "describe"], |it| it["members"][1]["host"].is_string()).await;
+    empty.stopped().await;
+
+    let rejoined =
+        kit(&whole, &["cluster", "rejoin", "--join", &master.token(&[]).await], &[]).await;
+    assert!(rejoined.status.success(), "{rejoined:?}");
+    let _worker = Node::up(&whole, &[]).await;
+    master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] == 1).await;
+    assert_eq!(master.says(&["cat", &cid]).await, "content of only");
+}
+
+#[tokio::test]
 async fn a_backup_does_not_replace_what_was_claimed_since() {
     let place = Place::new();
     let master = place.master("m").await;
