@@ -23,7 +23,7 @@ use crate::events::LeadershipChanged;
 use crate::node::settings::RaftSettings;
 use crate::pins::right_of_way::RightOfWay;
 use crate::ports::{Clock, Executor, SendError, WorkDropped, WorkLane, work};
-use crate::shared::SharedView;
+use crate::shared::{SharedState, SharedView};
 use crate::supervision::TaskCtx;
 
 mod alarm;
@@ -148,6 +148,8 @@ pub(crate) struct Task {
     deps: Deps,
     /// This incarnation: what is done beside the task belongs to it.
     ctx: TaskCtx,
+    /// The state that others read, while it is newer than the private one in `deps`. See [`Task::share_state`].
+    ahead: Option<SharedState>,
     core: raft::RaftCore<StoredLog>,
     conf: raft::ConfState,
     requests: Requests,

@@ -58,6 +58,8 @@ pub struct Checkers {
     /// LOG-2 along the newest state that anybody shows.
     history: History,
     newest: u64,
+    /// LOG-2 within one process: each machine's run, and the index of its state.
+    readable: BTreeMap<HostId, (u64, u64)>,
     applied: BTreeMap<HostId, u64>,
     /// The index at which each master's state was last checked in full, and when the next check is due.
     checked: BTreeMap<HostId, (u64, u64)>,
@@ -109,6 +111,14 @@ impl Checkers {
                 let progress = self.rafts.entry(machine.host).or_default();
                 let start = || raft::Start::of(&handle);
                 found.extend(progress.observe(name, machine.runs(), &raft, start));
+            }
+            let now = (machine.runs(), handle.state_index());
+            if let Some((_, was)) = self.readable.insert(machine.host, now).filter(|was| *was > now)
+            {
+                found.push(violation(
+                    "LOG-2",
+                    format!("the state of {name} went from {was} to {}", now.1),
+                ));
             }
             let newest = self.newest;
             self.observe_state(machine.host, name, &handle, ledger, &trace, &mut found);

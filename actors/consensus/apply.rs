@@ -6,9 +6,10 @@ use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Entry;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
-use ipfs_kit_core::state::{Applied as Effects, Standing};
+use ipfs_kit_core::state::{Applied as Effects, ClusterState, Standing};
 
 use super::{ConsensusError, Task};
+use crate::shared::SharedState;
 
 impl Task {
     pub(super) fn apply(&mut self, committed: Vec<raft::Committed>) -> Result<(), ConsensusError> {
@@ -67,12 +68,27 @@ impl Task {
                 }
             }
         };
+        self.share_state();
         for (request, outcome) in &effects.outcomes {
             self.requests.settle(*request, outcome);
         }
         let (hash, clock_ms) =
             self.deps.handle.state.read(|state| (state.hash(), state.clock_ms()));
         Ok(AppliedEntry { index, hash, clock_ms, changes: effects.changes })
+    }
+
+    /// A run starts from its checkpoint, but a read that has passed its barrier must never see an older state. So the
+    /// previous run's state stays visible until this run has caught up with it.
+    pub(super) fn share_state(&mut self) {
+        let own = &mut self.deps.handle.state;
+        let is_reached =
+            |it: &mut SharedState| it.read(ClusterState::index) <= own.read(ClusterState::index);
+        if let Some(shared) = self.ahead.take_if(is_reached) {
+            let state = own.write(std::mem::take);
+            // Freed outside the lock.
+            drop(shared.write(|old| std::mem::replace(old, state)));
+            *own = shared;
+        }
     }
 
     /// The first entry of a term stands for the election of its leader.

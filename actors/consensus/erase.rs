@@ -22,7 +22,8 @@ pub fn has_run(deps: &Deps) -> bool {
     deps.log.hard_state().term > 0 || !deps.checkpoints.list().is_empty()
 }
 
-/// Waits until erasing is safe, and erases. Consensus must not run meanwhile.
+/// Waits until erasing is safe, and erases. Consensus must not run meanwhile. The state in memory stays, because requests
+/// from before the demotion may still read it.
 pub async fn erase(deps: &Deps, guide: &Guide) {
     // Earlier releases cannot open an erased log.
     until(deps, |view| view.level().has(Feature::Sites)).await;
@@ -31,11 +32,11 @@ pub async fn erase(deps: &Deps, guide: &Guide) {
     until(deps, |view| is_out_of_raft(deps.node, view, index)).await;
     loop {
         let (log, checkpoints) = (Arc::clone(&deps.log), Arc::clone(&deps.checkpoints));
-        let state = deps.handle.state.clone();
+
         let lock = Arc::clone(&deps.log_lock).lock_owned().await;
         let erase = move || -> Result<(), RecoveryError> {
             let _lock = lock;
-            drop(state.write(std::mem::take));
+
             // In this order: consensus can start from a checkpoint without a log, but not the reverse.
             log.erase()?;
             Ok(checkpoints.erase()?)

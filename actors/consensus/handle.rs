@@ -180,7 +180,7 @@ pub struct ConsensusHandle {
     inbox: Shared<Option<mpsc::Sender<Input>>>,
     /// Bytes of Raft messages that may still come.
     raft_bytes: Arc<Semaphore>,
-    /// The replicated state as far as it is applied here.
+    /// The replicated state as far as it is applied here. It never goes back while the process runs.
     pub state: SharedState,
     /// Raft at a glance.
     pub status: Shared<RaftStatus>,

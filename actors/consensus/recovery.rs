@@ -19,6 +19,7 @@ use super::requests::Requests;
 use super::snapshots::{load_with, save, to_raft};
 use super::timekeeping::Timekeeping;
 use super::{Deps, Task, Told, raft_id};
+use crate::shared::SharedState;
 use crate::supervision::TaskCtx;
 
 /// Background jobs whose results may wait.
@@ -58,7 +59,7 @@ pub fn begin(
     Ok(())
 }
 
-pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
+pub(super) fn recover(mut deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
     let loaded = deps.checkpoints.load_newest()?;
     for damaged in &loaded.damaged {
         tracing::error!(name = %damaged.name, reason = %damaged.error, "a checkpoint has decayed");
@@ -87,11 +88,12 @@ pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
     recovered.tail = if suspect { raft::LogTail::Suspect } else { raft::LogTail::Whole };
     let checkpoint_index = recovered.applied;
     let conf = recovered.conf.clone();
-    drop(deps.handle.state.write(|shared| std::mem::replace(shared, state)));
+    let ahead = Some(std::mem::replace(&mut deps.handle.state, SharedState::new(state)));
     let core = raft::RaftCore::new(config(&deps), recovered, StoredLog(deps.log.clone()))?;
     let (jobs, job_results) = mpsc::channel(JOBS_MAX);
-    Ok(Task {
+    let mut task = Task {
         ctx,
+        ahead,
         core,
         conf,
         requests: Requests::default(),
@@ -115,7 +117,9 @@ pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
         wanted: Vec::new(),
         timekeeping: Timekeeping::default(),
         deps,
-    })
+    };
+    task.share_state();
+    Ok(task)
 }
 
 /// After a crash between the installation of a snapshot and the log's restart, the log ends before the snapshot or

@@ -146,6 +146,7 @@ impl Task {
         tracing::info!(index = manifest.index, "state restored from a snapshot");
         // Freed outside the lock.
         drop(self.deps.handle.state.write(|mine| std::mem::replace(mine, state)));
+        self.share_state();
         self.conf = manifest.conf.clone();
         self.applied_term = manifest.term;
         self.checkpoint_index = manifest.index;

@@ -225,6 +225,11 @@ impl Handle {
             .then(|| cluster.consensus.state.read(look))
     }
 
+    /// The index of the state that requests would read, even if consensus has stopped.
+    pub(crate) fn state_index(&self) -> u64 {
+        self.0.cluster.as_ref().map_or(0, |it| it.consensus.state.read(ClusterState::index))
+    }
+
     /// Raft at a glance, where it runs on it.
     #[must_use]
     pub fn raft(&self) -> Option<RaftStatus> {

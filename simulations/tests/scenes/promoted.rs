@@ -12,7 +12,7 @@ use ipfs_kit_core::records::TableId;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::node::Phase;
 use ipfs_kit_simulations::cluster::{Cluster, Machine};
-use ipfs_kit_simulations::faults::{Cut, Fault};
+use ipfs_kit_simulations::faults::{Child, ChildFailure, Cut, Fault};
 use ipfs_kit_simulations::runner::play_scene_with;
 use ipfs_kit_simulations::scenarios::{convergence, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
@@ -321,4 +321,27 @@ fn a_master_that_is_promoted_again_before_its_raft_has_stopped_keeps_its_log() {
             stage.until("rest at the end", convergence::REST_MS, at_rest).await.map(drop)
         });
     }
+}
+
+/// The checkers compare the state at every step (LOG-2).
+#[test]
+fn the_state_does_not_go_back_when_consensus_restarts_or_a_master_is_demoted() {
+    play_scene_with(&[("m1", Role::Master), ("m2", Role::Master)], 59, async |stage| {
+        story::gather(stage).await?;
+        let root = story::add(stage, MASTER, 0).await?;
+        stage.apply(&Fault::Partition { side: vec![OTHER], cut: Cut::Both });
+        for host in [MASTER, OTHER] {
+            let which = Child::At("/node/consensus/raft".into());
+            stage.apply(&Fault::ChildFails { host, which, how: ChildFailure::Kill });
+        }
+        stage.pass(2_000).await?;
+        stage.apply(&Fault::Heal);
+        for role in [Role::Worker, Role::Master] {
+            stage.pass(A_WHILE_MS).await?;
+            change(stage, OTHER, role).await?;
+        }
+        let master = stage.cluster.borrow().machine(OTHER).handle().expect("it runs");
+        assert_eq!(master.state(|it| it.pins().contains_key(&root)), Some(true));
+        Ok(())
+    });
 }

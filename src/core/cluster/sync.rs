@@ -348,8 +348,7 @@ impl Syncer {
     }
 
     fn take_state(&mut self, now_ms: u64, view: &mut View, state: View, out: &mut Vec<Effect>) {
-        // An erased state has no members.
-        if !state.members().is_empty() && !self.follower.is_past(view, &state) {
+        if !self.follower.is_past(view, &state) {
             self.feed.clear();
             self.follower.replace(view, state, out);
         }

@@ -139,7 +139,8 @@ impl Follower {
     /// lags does not know yet which role this node has.
     pub fn is_past(&self, view: &View, new: &View) -> bool {
         let is_same = (view.epoch(), view.scope()) == (new.epoch(), new.scope());
-        (is_same && view.index() > new.index())
+        new.members().is_empty()
+            || (is_same && view.index() > new.index())
             || (self.known.0 == new.epoch() && self.known.1 > new.index())
     }
 

@@ -194,8 +194,8 @@ fn a_state_of_the_past_is_not_taken() {
     pins(&mut world, 1);
     let mut node = Node::master(MASTER, &world);
     assert_eq!(node.at(10, Input::State(Box::new(past))), []);
-    let erased = View::of(&crate::state::ClusterState::default(), Scope::Holder(MASTER));
-    assert_eq!(node.at(10, Input::State(Box::new(erased))), []);
+    let empty = View::of(&crate::state::ClusterState::default(), Scope::Holder(MASTER));
+    assert_eq!(node.at(10, Input::State(Box::new(empty))), []);
     assert_eq!(node.view, of(&world));
 }
 
