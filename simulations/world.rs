@@ -192,9 +192,16 @@ impl World {
     pub(crate) fn wipe(&mut self, id: HostId) {
         self.trace.event(format_args!("fault {id} is wiped"));
         let host = &mut self.hosts[id.0];
-        Rng::new(self.seed, &host.key.to_string()).fill(&mut host.key.0);
+        let mut key = host.key;
+        Rng::new(self.seed, &key.to_string()).fill(&mut key.0);
         host.disk = HostDisk::new(self.seed, id, self.trace.clone());
-        self.net.set_key(id, host.key);
+        self.set_key(id, key);
+    }
+
+    /// Changes the identity of a machine that is down.
+    pub fn set_key(&mut self, id: HostId, key: PeerKey) {
+        self.hosts[id.0].key = key;
+        self.net.set_key(id, key);
     }
 
     /// Ends every disturbance: healthy conditions, no partition, quick machines, right clocks, a working remote.

@@ -13,7 +13,7 @@ use ipfs_kit_core::limits;
 use ipfs_kit_core::member::{Member, MemberSpec, Role};
 use ipfs_kit_core::proto::{JoinReply, JoinRequest};
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::state::{ClusterState, ReturnError};
 
 use crate::cluster::coordination::{
     Coordination, ReadBarrier, Submit, SubmitError, refusal_failure,
@@ -71,7 +71,7 @@ impl Admissions {
                 ));
             }
             SeedRequest::Join { only: None, .. } if self.has_run(from) => {
-                return SeedReply::Decided(lost_state());
+                return SeedReply::Decided(barred(ReturnError::LostState));
             }
             SeedRequest::Join { spec, only } => {
                 // The cluster may have no quorum without it.
@@ -128,11 +128,13 @@ impl Admissions {
             ));
         }
         // The view may have been behind.
-        let has_run = |state: &ClusterState| {
-            state.member_by_key(&spec.key).is_some_and(|it| state.has_run(it.id))
+        let check = |state: &ClusterState| {
+            state.check_return(state.member_by_key(&spec.key)?.id, false).err()
         };
-        if only.is_none() && self.consensus.state.read(has_run) {
-            return Ok(lost_state());
+        match self.consensus.state.read(check).filter(|_| only.is_none()) {
+            Some(error @ ReturnError::Founder) => return Err(error.to_string()),
+            Some(error) => return Ok(barred(error)),
+            None => {}
         }
         let away = self.outlook.away();
         let op = self
@@ -189,20 +191,17 @@ impl Admissions {
             secret_hash: request.token.secret_hash(),
             spec: request.spec.clone(),
         };
+        let check = |node| self.consensus.state.read(|it| it.check_return(node, is_rejoin));
         let explain = |refusal| {
+            if matches!(refusal, Refusal::AlreadyMember { node } if check(node) == Err(ReturnError::InRaft))
+            {
+                return barred(ReturnError::InRaft);
+            }
             let failure = refusal_failure(&self.explain(refusal, &request));
             refused(failure.code, failure.message)
         };
-        // A member's own volume may hold the only replicas, so it returns even if its key has been used without it.
-        let is_barred = |state: &ClusterState, node| {
-            state.has_run(node) && !(is_rejoin && state.may_rejoin(node))
-        };
         match self.commit(op, &request.spec, explain).await {
-            JoinReply::Welcome { node, .. }
-                if self.consensus.state.read(|it| is_barred(it, node)) =>
-            {
-                lost_state()
-            }
+            reply @ JoinReply::Welcome { node, .. } => check(node).map_or_else(barred, |()| reply),
             reply => reply,
         }
     }
@@ -256,10 +255,8 @@ impl Admissions {
     }
 }
 
-/// The node would get its old number, without the log and the vote that belong to it.
-fn lost_state() -> JoinReply {
-    let reason = "it has a member's key but not its state; restore or empty its whole volume";
-    refused(Code::Identity, reason.into())
+fn barred(error: ReturnError) -> JoinReply {
+    refused(Code::Identity, error.to_string())
 }
 
 fn refused(code: impl Into<AnyCode>, reason: String) -> JoinReply {

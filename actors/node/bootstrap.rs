@@ -14,6 +14,7 @@ use ipfs_kit_core::error_code::{AnyCode, Code};
 use ipfs_kit_core::id::ClusterId;
 use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::proto::JoinReply;
+use ipfs_kit_core::state::ReturnError;
 use ipfs_kit_store::disk::Disk;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -70,7 +71,14 @@ impl Applicant {
         // Without a secret, no member could object.
         let has_no_secret = self.seeds.secrets.read().is_ok_and(|it| it.role_cap().is_none());
         let settle_ms = if has_no_secret { 0 } else { self.timing.lease_ms };
-        let state = RefCell::new(Bootstrap::new(self.spec.clone(), known, self.masters, settle_ms));
+        // A member founds nothing.
+        let nonce = if former.is_some() {
+            0
+        } else {
+            journal::candidate_nonce(&*self.disk, &*self.entropy)?
+        };
+        let state =
+            RefCell::new(Bootstrap::new(self.spec.clone(), nonce, known, self.masters, settle_ms));
         let only = former.as_ref().map(|it| (it.cluster, it.epoch));
         let admission = tokio::select! {
             biased;
@@ -85,6 +93,9 @@ impl Applicant {
             history::finish_readmission(&*self.disk)?;
         } else {
             journal::save_membership(&*self.disk, &admission.membership)?;
+        }
+        if only.is_none() {
+            journal::remove_candidate_nonce(&*self.disk)?;
         }
         Ok(admission)
     }
@@ -137,7 +148,7 @@ impl Applicant {
             }
             let step = state.borrow_mut().step(began.elapsed().as_millis() as u64, &round);
             match step {
-                Step::Found { level, masters } => {
+                Step::Found { level, masters, nonces } => {
                     let mut cluster = ClusterId::ANY;
                     self.entropy.fill(&mut cluster.0);
                     return self.adopt(&Genesis {
@@ -145,6 +156,7 @@ impl Applicant {
                         level,
                         wall_ms: self.clock.wall_ms(),
                         masters,
+                        nonces,
                     });
                 }
                 Step::Stop(cluster) => return Err(BootstrapError::QuorumLost(cluster)),
@@ -174,10 +186,7 @@ impl Applicant {
             }
         }
         let replies = join_all(targets.iter().map(|to| self.seeds.ask(to, request))).await;
-        let mut replies: Vec<_> = replies.into_iter().zip(&targets).enumerate().collect();
-        // A founder answers from its view, so another seed may know that this node has run.
-        replies.sort_by_key(|(_, (reply, _))| !matches!(reply, Ok(SeedReply::Decided(JoinReply::Refused { code, .. })) if code.known() == Some(Code::Identity)));
-        for (at, (reply, (key, addr))) in replies {
+        for (at, (reply, (key, addr))) in replies.into_iter().zip(&targets).enumerate() {
             match reply {
                 Ok(SeedReply::Candidate(other)) => {
                     if let Some(known) =
@@ -192,6 +201,12 @@ impl Applicant {
                         self.learn(state, known)?;
                     }
                     round.members.push((has_quorum, reason));
+                }
+                Ok(SeedReply::Founded(genesis))
+                    if !genesis.nonces.contains(&state.borrow().own.nonce) =>
+                {
+                    let reason = ReturnError::LostState.to_string();
+                    return Err(BootstrapError::Refused { code: Code::Identity.into(), reason });
                 }
                 Ok(SeedReply::Founded(genesis)) => return self.adopt(&genesis).map(Some),
                 Ok(SeedReply::Decided(JoinReply::Welcome {

@@ -15,7 +15,7 @@ use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::{FileError, read_record, write_record};
 
 use crate::node::settings::{Membership, Newer};
-use crate::ports::{Executor, WorkDropped, WorkLane, work};
+use crate::ports::{Entropy, Executor, WorkDropped, WorkLane, work};
 use crate::shared::Shared;
 
 /// Where the membership is kept.
@@ -42,6 +42,8 @@ const NEWER_MAGIC: [u8; 4] = *b"IKNH";
 const NEWER_BYTES_MAX: u64 = 64;
 const GENESIS_FILE: &str = "genesis";
 const GENESIS_MAGIC: [u8; 4] = *b"IKGE";
+const NONCE_FILE: &str = "candidate";
+const NONCE_MAGIC: [u8; 4] = *b"IKCA";
 const KNOWN_FILE: &str = "cluster.known";
 const KNOWN_MAGIC: [u8; 4] = *b"IKKC";
 const RECORD_VERSION: u16 = 1;
@@ -304,6 +306,29 @@ pub(super) fn load_genesis(
     let Some(membership) = membership.filter(|it| it.founder) else { return Ok(None) };
     let genesis: Option<Genesis> = load(disk, GENESIS_FILE, GENESIS_MAGIC, MEMBERSHIP_BYTES_MAX)?;
     Ok(genesis.filter(|it| it.cluster == membership.cluster))
+}
+
+/// The stored one, or else a new one, which is durable on return.
+pub(super) fn candidate_nonce(disk: &dyn Disk, entropy: &dyn Entropy) -> Result<u64, JournalError> {
+    if let Some(nonce) = load(disk, NONCE_FILE, NONCE_MAGIC, MEMBERSHIP_BYTES_MAX)? {
+        return Ok(nonce);
+    }
+    let mut bytes = [0; 8];
+    entropy.fill(&mut bytes);
+    let nonce = u64::from_le_bytes(bytes);
+    write_record(
+        disk,
+        NONCE_FILE,
+        NONCE_MAGIC,
+        RECORD_VERSION,
+        &codec::seal(Kind::Record, &nonce),
+    )?;
+    Ok(nonce)
+}
+
+pub(super) fn remove_candidate_nonce(disk: &dyn Disk) -> Result<(), JournalError> {
+    disk.remove(NONCE_FILE)?;
+    Ok(disk.sync_dir("")?)
 }
 
 pub(super) fn save_known_cluster(

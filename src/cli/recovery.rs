@@ -304,7 +304,7 @@ async fn recover<W: Write>(
     };
     let risk = format!(
         "{node} ({name}) will continue without {}, which must be permanently lost. It has the log up to entry \
-         {last} of term {term}, {} (UTC).{cut} Any change acknowledged later will be lost. If another master \
+         {last} of term {term}; its last change is from {} (UTC).{cut} Any change acknowledged later will be lost. If another master \
          survives, choose the one with the higher term, then the higher entry.",
         others.join(", "),
         display_time(at_ms),

@@ -182,7 +182,7 @@ pub fn spawn_kit(folder: &Path, args: &[&str]) -> Command {
     command
 }
 
-async fn to_its_end(mut command: Command) -> Ended {
+pub async fn to_its_end(mut command: Command) -> Ended {
     command.stdin(Stdio::null());
     let args = format!("{:?}", command.as_std());
     let output = timeout(PATIENCE, command.output()).await;
@@ -206,7 +206,7 @@ fn wrapped(command: &Command, starter: &[&str]) -> Command {
 }
 
 /// The binary without anything that this machine's user has set.
-fn command(folder: &Path) -> Command {
+pub fn command(folder: &Path) -> Command {
     let mut command = Command::from(launcher::command(Path::new(KIT), folder));
     let home = folder.parent().unwrap();
     command.env("HOME", home).current_dir(home).kill_on_drop(true);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ipfs_kit_launcher::{INIT, member_options};
 use serde_json::Value;
 
-use super::harness::{Node, Place, free_address, kit, spawn_kit, up_ends};
+use super::harness::{Node, Place, command, free_address, kit, spawn_kit, to_its_end, up_ends};
 use super::leadership::masters;
 use super::unattended::keep_only_identity;
 
@@ -257,6 +257,13 @@ async fn a_volume_rejoins_although_its_key_was_used_without_it() {
     );
     let empty = Node::up(&stripped, &[]).await;
     master.until(&["cluster", "describe"], |it| it["members"][1]["host"].is_string()).await;
+    master.says(&["--yes", "node", "role", "w", "master"]).await;
+    let mut early = command(&whole);
+    early
+        .args(["cluster", "rejoin", "--join", &master.token(&[]).await])
+        .env("IPFS_KIT_LISTEN", free_address());
+    to_its_end(early).await.refused(8, "E_IDENTITY", &["keep this volume"]);
+    master.says(&["--yes", "node", "role", "w", "worker"]).await;
     empty.stopped().await;
 
     let rejoined =

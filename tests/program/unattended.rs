@@ -301,7 +301,8 @@ async fn a_master_that_kept_only_its_key_does_not_vote_again() {
             (0..3).all(|at| it["members"][at]["host"].is_string())
         })
         .await;
-    keep_only_identity(&nodes.remove(2).folder_after_kill().await);
+    let volume = nodes.remove(2).folder_after_kill().await;
+    keep_only_identity(&volume);
     fleet
         .spawn(2, &[("IPFS_KIT_API_LISTEN", "127.0.0.1:0")])
         .has_written("a member's key but not its state")
@@ -314,6 +315,7 @@ async fn a_master_that_kept_only_its_key_does_not_vote_again() {
         .spawn(2, &[("IPFS_KIT_API_LISTEN", "127.0.0.1:0")])
         .has_written("refused this node: this identity was removed")
         .await;
+    assert!(!volume.join("membership").exists());
 }
 
 #[tokio::test]

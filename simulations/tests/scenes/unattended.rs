@@ -68,3 +68,29 @@ fn a_site_and_a_member_that_was_down_outlive_all_masters() {
         Ok(())
     });
 }
+
+/// Simulated nodes report no host, like a master that voted before its report was committed.
+#[test]
+fn a_voter_that_kept_only_its_key_is_refused() {
+    let (replaced, founder) = (HostId(0), HostId(2));
+    for host in [replaced, founder] {
+        play_scene(4, async |stage| {
+            let mut orchestrator = Orchestrator::new(stage);
+            orchestrator.settle(stage).await?;
+            orchestrator.wipe(stage, replaced);
+            orchestrator.settle(stage).await?;
+            let key = stage.cluster.borrow().world.host(host).key;
+            orchestrator.wipe(stage, host);
+            stage.cluster.borrow_mut().world.set_key(host, key);
+            // At first, the founder reaches only the master that has no genesis.
+            stage.cluster.borrow().world.net.block(host, HostId(1));
+            orchestrator.start(stage, host);
+            orchestrator.pass(stage, 30_000).await?;
+            stage.cluster.borrow().world.net.heal();
+            orchestrator.pass(stage, 30_000).await?;
+            let error = orchestrator.failed.remove(&host).expect("it is refused").to_string();
+            assert!(error.contains("key but not its state"), "{host}: {error}");
+            Ok(())
+        });
+    }
+}

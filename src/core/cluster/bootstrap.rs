@@ -45,6 +45,8 @@ pub enum SeedReply {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Candidate {
     pub spec: MemberSpec,
+    /// Random, and stored until it is a member. So a founder that has lost all but its key cannot start from the genesis again.
+    pub nonce: u64,
     /// The highest cluster version that it supports.
     pub level: Level,
     /// With whom it would found a cluster, as of its last round; empty if with nobody.
@@ -75,12 +77,20 @@ pub struct Genesis {
     pub wall_ms: u64,
     /// In the order of their node IDs.
     pub masters: Vec<MemberSpec>,
+    /// Their [`Candidate::nonce`]s.
+    pub nonces: BTreeSet<u64>,
 }
 
 impl Genesis {
     /// That of a cluster which one master founds.
     pub fn single(cluster: ClusterId, master: &MemberSpec, wall_ms: u64) -> Self {
-        Self { cluster, level: Level::KNOWN, wall_ms, masters: vec![master.clone()] }
+        Self {
+            cluster,
+            level: Level::KNOWN,
+            wall_ms,
+            masters: vec![master.clone()],
+            nonces: BTreeSet::new(),
+        }
     }
 
     /// The state at log index 1.
@@ -138,7 +148,7 @@ pub enum Step {
     /// Another round, for this reason.
     Wait(String),
     /// This node writes the genesis.
-    Found { level: Level, masters: Vec<MemberSpec> },
+    Found { level: Level, masters: Vec<MemberSpec>, nonces: BTreeSet<u64> },
     /// The cluster cannot regain a quorum by itself.
     Stop(ClusterId),
 }
@@ -160,11 +170,12 @@ pub struct Bootstrap {
 impl Bootstrap {
     pub fn new(
         spec: MemberSpec,
+        nonce: u64,
         known: Option<KnownCluster>,
         masters: usize,
         settle_ms: u64,
     ) -> Self {
-        let own = Candidate { spec, level: Level::KNOWN, founders: BTreeSet::new(), known };
+        let own = Candidate { spec, nonce, level: Level::KNOWN, founders: BTreeSet::new(), known };
         Self { own, masters, settle_ms, last: None, seen: BTreeMap::new() }
     }
 
@@ -236,6 +247,10 @@ impl Bootstrap {
             return Step::Wait("all masters are up; another one is founding the cluster".into());
         }
         masters.sort_by(|one, other| one.name.cmp(&other.name));
-        Step::Found { level: others().map(|it| it.level).fold(self.own.level, Level::min), masters }
+        Step::Found {
+            level: others().map(|it| it.level).fold(self.own.level, Level::min),
+            masters,
+            nonces: others().chain([&self.own]).map(|it| it.nonce).collect(),
+        }
     }
 }

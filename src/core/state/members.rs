@@ -22,6 +22,21 @@ mod succession;
 #[cfg(test)]
 mod tests;
 
+/// Why a node does not get its key's number: it might lack the log and the vote that belong to it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum ReturnError {
+    #[error("it has a member's key but not its state; restore or empty its whole volume")]
+    LostState,
+    #[error(
+        "its key belongs to a master of the current epoch; keep this volume, demote that master and rejoin again"
+    )]
+    InRaft,
+    #[error(
+        "it is a founder, which only another founder can start; if none is left, empty its volume"
+    )]
+    Founder,
+}
+
 impl ClusterState {
     /// The host of each member that has named one.
     pub fn hosts(&self) -> BTreeMap<NodeId, &[u8]> {
@@ -95,11 +110,22 @@ impl ClusterState {
         self.epoch() > 1 && self.members.get(&node).is_some_and(Member::is_out_of_raft)
     }
 
-    /// Whether a member has started in this epoch, and so may have voted.
-    pub fn has_run(&self, node: NodeId) -> bool {
+    /// Whether a node with this member's key, but no membership in this epoch, may have its number. With `is_rejoin` it has
+    /// the member's volume from an earlier epoch. That may hold the only replicas, so it returns even if the key has been
+    /// used without it.
+    pub fn check_return(&self, node: NodeId, is_rejoin: bool) -> Result<(), ReturnError> {
+        let voter = self.members.get(&node).filter(|it| it.raft == RaftStanding::Voter);
         // Founders are voters before they start.
-        let was_promoted = |it: &Member| it.raft == RaftStanding::Voter && it.joined_index > 1;
-        self.hosts().contains_key(&node) || self.members.get(&node).is_some_and(was_promoted)
+        let has_run =
+            self.hosts().contains_key(&node) || voter.is_some_and(|it| it.joined_index > 1);
+        if (is_rejoin && self.may_rejoin(node)) || (!has_run && voter.is_none()) {
+            return Ok(());
+        }
+        Err(match (is_rejoin && self.epoch() > 1, has_run) {
+            (true, _) => ReturnError::InRaft,
+            (false, true) => ReturnError::LostState,
+            (false, false) => ReturnError::Founder,
+        })
     }
 
     pub(super) fn judge_member_op(&self, op: &MemberOp) -> Result<(), Refusal> {

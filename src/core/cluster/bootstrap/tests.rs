@@ -7,7 +7,7 @@ use crate::invariant::check_state;
 const SETTLE_MS: u64 = 10_000;
 
 fn master(n: u64) -> Bootstrap {
-    Bootstrap::new(spec(n, Role::Master), None, 3, SETTLE_MS)
+    Bootstrap::new(spec(n, Role::Master), n, None, 3, SETTLE_MS)
 }
 
 /// What one of three masters hears when the others agree.
@@ -27,9 +27,10 @@ fn settled(mut node: Bootstrap, round: &Round) -> Step {
 #[test]
 fn the_lowest_key_founds_a_cluster_in_which_all_vote() {
     assert!(matches!(settled(master(2), &agreed(2)), Step::Wait(_)));
-    let Step::Found { level, masters } = settled(master(1), &agreed(1)) else { panic!() };
-    let state =
-        Genesis { cluster: ClusterId([1; 16]), level, wall_ms: 1, masters }.state().unwrap();
+    let Step::Found { level, masters, nonces } = settled(master(1), &agreed(1)) else { panic!() };
+    let state = Genesis { cluster: ClusterId([1; 16]), level, wall_ms: 1, masters, nonces }
+        .state()
+        .unwrap();
     assert_eq!(state.members().values().filter(|it| it.raft == RaftStanding::Voter).count(), 3);
     assert_eq!(check_state(&state), []);
 }
