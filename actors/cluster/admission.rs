@@ -58,7 +58,13 @@ impl Admissions {
             Ok(request) => self.admit(from, request, is_rejoin).await,
             Err(error) => refused(Code::Protocol, error.to_string()),
         };
-        codec::seal(Kind::Join, &reply).into()
+        if is_rejoin {
+            // Another volume may have acknowledged entries up to here under this key.
+            let term = self.consensus.status.read(|status| status.term);
+            let index = self.consensus.state.read(ClusterState::index);
+            return codec::seal(kind, &(reply, term, index)).into();
+        }
+        codec::seal(kind, &reply).into()
     }
 
     async fn answer_seed(&self, from: PeerKey, cap: Role, request: SeedRequest) -> SeedReply {
@@ -103,6 +109,11 @@ impl Admissions {
         })
     }
 
+    async fn barrier(&self) -> Result<(), String> {
+        let asked = self.coordination.ask_within(ReadBarrier { within: WITHIN }, WITHIN * 2).await;
+        asked.map_err(|it| it.to_string())?.map(drop).map_err(|it| it.to_string())
+    }
+
     /// The error says why the node has to ask again.
     async fn admit_by_secret(
         &self,
@@ -116,9 +127,7 @@ impl Admissions {
         if !self.consensus.is_moving() {
             return Err(String::new());
         }
-        let current =
-            self.coordination.ask_within(ReadBarrier { within: WITHIN }, WITHIN * 2).await;
-        current.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
+        self.barrier().await?;
         if only
             .is_some_and(|it| it != (self.cluster, self.consensus.state.read(ClusterState::epoch)))
         {
@@ -178,8 +187,9 @@ impl Admissions {
             return refused(Code::Identity, reason.into());
         }
         let cluster = self.consensus.state.read(|state| state.cluster());
-        let Some(cluster) = cluster else {
-            return refused(Code::NotReady, "this node is not a master yet".into());
+        // A former master still has its last state.
+        let Some(cluster) = cluster.filter(|_| self.consensus.is_moving()) else {
+            return refused(Code::NotReady, "this node is not an active master".into());
         };
         if request.token.cluster != cluster {
             let reason =
@@ -193,8 +203,8 @@ impl Admissions {
         };
         let check = |node| self.consensus.state.read(|it| it.check_return(node, is_rejoin));
         let explain = |refusal| {
-            if matches!(refusal, Refusal::AlreadyMember { node } if check(node) == Err(ReturnError::InRaft))
-            {
+            let is_later_epoch = is_rejoin && self.consensus.state.read(ClusterState::epoch) > 1;
+            if is_later_epoch && matches!(refusal, Refusal::AlreadyMember { .. }) {
                 return barred(ReturnError::InRaft);
             }
             let failure = refusal_failure(&self.explain(refusal, &request));
@@ -212,7 +222,15 @@ impl Admissions {
         spec: &MemberSpec,
         explain: impl FnOnce(Refusal) -> JoinReply,
     ) -> JoinReply {
-        let node = match self.coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await {
+        let submitted = self.coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await;
+        let needs_state = matches!(
+            submitted,
+            Ok(Ok(_) | Err(SubmitError::Refused(Refusal::AlreadyMember { .. })))
+        );
+        if needs_state && let Err(reason) = self.barrier().await {
+            return refused(Code::NoQuorum, reason);
+        }
+        let node = match submitted {
             Ok(Ok(Outcome::Admitted { node, .. })) => node,
             Ok(Ok(other)) => {
                 return refused(
@@ -230,11 +248,6 @@ impl Admissions {
             Ok(Err(error)) => return refused(Code::NoQuorum, error.to_string()),
             Err(error) => return refused(Code::Busy, error.to_string()),
         };
-        if let Ok(Err(error)) =
-            self.coordination.ask_within(ReadBarrier { within: WITHIN }, WITHIN * 2).await
-        {
-            return refused(Code::NoQuorum, error.to_string());
-        }
         let unreachable = self.probe(spec.key, &spec.addrs).await;
         let (epoch, members): (u64, Vec<Member>) = self.consensus.state.read(|state| {
             let known = |m: &&Member| m.spec.role == Role::Master || m.id == node;

@@ -32,11 +32,9 @@ pub async fn erase(deps: &Deps, guide: &Guide) {
     until(deps, |view| is_out_of_raft(deps.node, view, index)).await;
     loop {
         let (log, checkpoints) = (Arc::clone(&deps.log), Arc::clone(&deps.checkpoints));
-
         let lock = Arc::clone(&deps.log_lock).lock_owned().await;
         let erase = move || -> Result<(), RecoveryError> {
             let _lock = lock;
-
             // In this order: consensus can start from a checkpoint without a log, but not the reverse.
             log.erase()?;
             Ok(checkpoints.erase()?)

@@ -142,7 +142,8 @@ impl Task {
     ) -> Result<(), ConsensusError> {
         let missing = || RecoveryError::MissingCheckpoint { index: manifest.index };
         let checkpoint = self.deps.checkpoints.get(&manifest.checksum)?.ok_or_else(missing)?;
-        let state = load_with(&checkpoint, self.deps.handle.state.read(Loader::replacing))?;
+        let newest = self.ahead.as_ref().unwrap_or(&self.deps.handle.state);
+        let state = load_with(&checkpoint, newest.read(Loader::replacing))?;
         tracing::info!(index = manifest.index, "state restored from a snapshot");
         // Freed outside the lock.
         drop(self.deps.handle.state.write(|mine| std::mem::replace(mine, state)));

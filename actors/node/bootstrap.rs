@@ -94,9 +94,7 @@ impl Applicant {
         } else {
             journal::save_membership(&*self.disk, &admission.membership)?;
         }
-        if only.is_none() {
-            journal::remove_candidate_nonce(&*self.disk)?;
-        }
+
         Ok(admission)
     }
 
@@ -186,7 +184,10 @@ impl Applicant {
             }
         }
         let replies = join_all(targets.iter().map(|to| self.seeds.ask(to, request))).await;
-        for (at, (reply, (key, addr))) in replies.into_iter().zip(&targets).enumerate() {
+        let mut replies: Vec<_> = replies.into_iter().zip(&targets).enumerate().collect();
+        // A copy of a candidate's volume has its nonce, and only some seeds may know that it has run since.
+        replies.sort_by_key(|(_, (reply, _))| matches!(reply, Ok(SeedReply::Founded(_))));
+        for (at, (reply, (key, addr))) in replies {
             match reply {
                 Ok(SeedReply::Candidate(other)) => {
                     if let Some(known) =
@@ -219,7 +220,7 @@ impl Applicant {
                     let mut membership =
                         Membership { cluster, epoch, node, founder: false, members };
                     membership::remember_where(&mut membership, *key, addr);
-                    return Ok(Some(Admission { membership, unreachable }));
+                    return Ok(Some(Admission { membership, unreachable, erased: None }));
                 }
                 Ok(SeedReply::Decided(JoinReply::Refused { code, reason })) => {
                     return Err(BootstrapError::Refused { code, reason });
@@ -234,6 +235,6 @@ impl Applicant {
     fn adopt(&self, genesis: &Genesis) -> Result<Admission, BootstrapError> {
         let (_, membership) = membership::found(genesis, self.spec.key)?;
         journal::save_genesis(&*self.disk, genesis)?;
-        Ok(Admission { membership, unreachable: Vec::new() })
+        Ok(Admission { membership, unreachable: Vec::new(), erased: None })
     }
 }

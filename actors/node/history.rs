@@ -134,6 +134,17 @@ pub fn follow(disk: &Arc<dyn Disk>, newer: Newer) -> Result<(), HistoryError> {
     enter(disk, &key, &Membership { epoch: newer.epoch, founder: false, members, ..membership })
 }
 
+/// Before [`enter`]: the node's log in that history counts as erased up to `end`.
+pub fn mark_erased(
+    disk: &Arc<dyn Disk>,
+    key: &PeerKey,
+    epoch: u64,
+    end: Position,
+) -> Result<(), HistoryError> {
+    let (log, ..) = open_raft(disk, identity_of(key), epoch)?;
+    Ok(log.erase_through(end).map_err(StartError::from)?)
+}
+
 /// Makes the node a member of another history, and keeps what it holds.
 pub fn enter(
     disk: &Arc<dyn Disk>,

@@ -327,8 +327,10 @@ pub(super) fn candidate_nonce(disk: &dyn Disk, entropy: &dyn Entropy) -> Result<
 }
 
 pub(super) fn remove_candidate_nonce(disk: &dyn Disk) -> Result<(), JournalError> {
-    disk.remove(NONCE_FILE)?;
-    Ok(disk.sync_dir("")?)
+    match disk.remove(NONCE_FILE) {
+        Err(error) if error.is_not_found() => Ok(()),
+        removed => Ok(removed.and_then(|()| disk.sync_dir(""))?),
+    }
 }
 
 pub(super) fn save_known_cluster(

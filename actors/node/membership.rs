@@ -13,6 +13,7 @@ use ipfs_kit_core::limits;
 use ipfs_kit_core::member::MemberSpec;
 use ipfs_kit_core::proto::{JoinReply, JoinRequest};
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_store::raft_log::Position;
 use tokio::time::Instant;
 
 use crate::node::settings::Membership;
@@ -28,6 +29,8 @@ pub struct Admission {
     pub membership: Membership,
     /// Advertised addresses at which the master could not reach it, with the reason.
     pub unreachable: Vec<(String, String)>,
+    /// After a rejoin: no log that ends before this may get its vote.
+    pub erased: Option<Position>,
 }
 
 /// Why a node was not admitted.
@@ -77,7 +80,7 @@ pub async fn join(
         let mut tried = Vec::new();
         for (key, addr) in &targets {
             match peers.join((*addr).clone(), *key, request.clone()).await {
-                Ok(answer) => match read_reply(&answer, token)? {
+                Ok(answer) => match read_reply(&answer, kind, token)? {
                     Ok(mut admission) => {
                         remember_where(&mut admission.membership, *key, addr);
                         return Ok(admission);
@@ -110,8 +113,18 @@ pub(super) fn remember_where(membership: &mut Membership, key: PeerKey, addr: &s
 }
 
 /// `Ok(Err(..))`: another master, or a later try, may say something else.
-fn read_reply(answer: &[u8], token: &JoinToken) -> Result<Result<Admission, String>, JoinFailure> {
-    let reply = match codec::open(Kind::Join, answer, limits::RESPONSE_BYTES_MAX) {
+fn read_reply(
+    answer: &[u8],
+    kind: Kind,
+    token: &JoinToken,
+) -> Result<Result<Admission, String>, JoinFailure> {
+    let max = limits::RESPONSE_BYTES_MAX;
+    let opened = match kind {
+        Kind::Rejoin => codec::open(kind, answer, max)
+            .map(|(reply, term, index)| (reply, Some(Position { index, term }))),
+        _ => codec::open(kind, answer, max).map(|reply| (reply, None)),
+    };
+    let (reply, erased) = match opened {
         Ok(reply) => reply,
         Err(error) => return Ok(Err(error.to_string())),
     };
@@ -122,6 +135,7 @@ fn read_reply(answer: &[u8], token: &JoinToken) -> Result<Result<Admission, Stri
         JoinReply::Welcome { node, cluster, epoch, members, unreachable } => Ok(Ok(Admission {
             membership: Membership { cluster, epoch, node, founder: false, members },
             unreachable,
+            erased,
         })),
         JoinReply::Refused { code, reason } if code.is_retryable() => Ok(Err(reason)),
         JoinReply::Refused { code, reason } => Err(JoinFailure::Refused { code, reason }),

@@ -71,6 +71,7 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     let genesis = journal::load_genesis(&**disk, membership)?;
     let (log, consensus, view, taken, runs) = match (membership, &local) {
         (Some(membership), _) => {
+            journal::remove_candidate_nonce(&**disk)?;
             let log = open_raft_log(membership, genesis.as_ref(), settings, world)?;
             unrecorded::retain_once(&**disk, &log, &blocks, &holdings, membership.node);
             let (view, taken) = open_view(&**disk, membership, settings)?;

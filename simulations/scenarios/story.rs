@@ -158,7 +158,8 @@ async fn admit(stage: &mut Stage, host: HostId) -> Result<(), Broken> {
     Ok(())
 }
 
-async fn token(stage: &mut Stage, role: Role) -> Result<JoinToken, Broken> {
+/// A join token from the founder.
+pub async fn token(stage: &mut Stage, role: Role) -> Result<JoinToken, Broken> {
     let handle = stage.cluster.borrow().machine(HostId(0)).handle();
     let handle = handle.ok_or_else(|| Broken::new("STORY-3", "the founder is down".into()))?;
     let request = TokenCreateRequest::of(role);

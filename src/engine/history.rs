@@ -229,6 +229,10 @@ pub async fn rejoin_with(
     let admitted =
         joining::ask(settings, incarnation, (&threads, &runtime), (kind, token), role).await?;
     remove_join_token(&settings.folder)?;
+    if let Some(end) = admitted.erased {
+        history::mark_erased(&place.disk, &place.key, admitted.membership.epoch, end)
+            .map_err(RecoverError::from)?;
+    }
     history::enter(&place.disk, &place.key, &admitted.membership).map_err(RecoverError::from)?;
     Ok(admitted.membership)
 }

@@ -316,8 +316,14 @@ impl RaftLog {
     /// # Errors
     /// As [`RaftLog::append`]. Repeating the call finishes it.
     pub fn erase(&self) -> Result<(), RaftLogError> {
+        self.erase_through(Position::default())
+    }
+
+    /// The same, as if the log had reached at least `least`.
+    pub fn erase_through(&self, least: Position) -> Result<(), RaftLogError> {
         let mut state = self.write();
         let end = Position { index: state.index.last(), term: state.index.last_term() };
+        let end = std::cmp::max_by_key(end, least, |it| (it.term, it.index));
         if end != Position::default() || state.erased.is_none() || state.wal.segments() > 1 {
             let erased = state.erased.into_iter().chain([end]).max_by_key(|it| (it.term, it.index));
             let hard_state = HardState { commit: 0, ..state.hard_state };

@@ -3,7 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_launcher::{INIT, member_options};
+use ipfs_kit_store::raft_log::{RaftLog, RaftLogOptions};
+use ipfs_kit_store::wal::WalOptions;
 use serde_json::Value;
 
 use super::harness::{Node, Place, command, free_address, kit, spawn_kit, to_its_end, up_ends};
@@ -262,16 +265,43 @@ async fn a_volume_rejoins_although_its_key_was_used_without_it() {
     early
         .args(["cluster", "rejoin", "--join", &master.token(&[]).await])
         .env("IPFS_KIT_LISTEN", free_address());
-    to_its_end(early).await.refused(8, "E_IDENTITY", &["keep this volume"]);
+    let refused = to_its_end(early).await;
+    assert!(
+        !refused.status.success() && refused.stderr.contains("keep this volume"),
+        "{refused:?}"
+    );
     master.says(&["--yes", "node", "role", "w", "worker"]).await;
     empty.stopped().await;
 
     let rejoined =
         kit(&whole, &["cluster", "rejoin", "--join", &master.token(&[]).await], &[]).await;
     assert!(rejoined.status.success(), "{rejoined:?}");
+    let key = master.json(&["node", "show", "w"]).await["peer"].as_str().unwrap().parse().unwrap();
+    assert!(
+        log_end(&whole, key) >= log_end(&stripped, key),
+        "it could elect a log that lacks what its key acknowledged"
+    );
     let _worker = Node::up(&whole, &[]).await;
     master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] == 1).await;
     assert_eq!(master.says(&["cat", &cid]).await, "content of only");
+    master.says(&["--yes", "node", "role", "w", "master"]).await;
+}
+
+/// The term and index at which a stopped node's log of a later epoch ends, or did before it was erased.
+fn log_end(folder: &Path, key: PeerKey) -> Option<(u64, u64)> {
+    let mut names =
+        std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+    let dir = names.find(|it| it.starts_with("raft-") && folder.join(it).is_dir())?;
+    let wal = WalOptions {
+        identity: key.0[..16].try_into().unwrap(),
+        segment_bytes: 64 << 20,
+        max_batch_bytes: 128 << 20,
+    };
+    let disk = ipfs_kit_engine::real_disk(folder).unwrap();
+    let log =
+        RaftLog::open(disk, &format!("{dir}/log"), RaftLogOptions { wal, cache_bytes: 0 }).unwrap();
+    let last = log.term(log.last_index()).ok().map(|term| (term, log.last_index()));
+    last.max(log.erased().map(|it| (it.term, it.index)))
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::node::Phase;
-use ipfs_kit_simulations::cluster::{Cluster, Machine};
+use ipfs_kit_simulations::cluster::{self, Cluster, JoinSite, Machine};
 use ipfs_kit_simulations::faults::{Child, ChildFailure, Cut, Fault};
 use ipfs_kit_simulations::runner::play_scene_with;
 use ipfs_kit_simulations::scenarios::{convergence, story};
@@ -342,6 +342,26 @@ fn the_state_does_not_go_back_when_consensus_restarts_or_a_master_is_demoted() {
         }
         let master = stage.cluster.borrow().machine(OTHER).handle().expect("it runs");
         assert_eq!(master.state(|it| it.pins().contains_key(&root)), Some(true));
+        Ok(())
+    });
+}
+
+#[test]
+fn a_former_master_leaves_admission_to_the_others() {
+    let members = [("m1", Role::Master), ("m2", Role::Master), ("new", Role::Worker)];
+    play_scene_with(&members, 60, async |stage| {
+        story::found(stage).await?;
+        let token = story::token(stage, Role::Worker).await?;
+        story::welcome(stage, OTHER).await?;
+        stage.pass(A_WHILE_MS).await?;
+        demand(stage, MASTER, Role::Worker).await?;
+        stage.pass(A_WHILE_MS).await?;
+        let site = JoinSite::of(stage.cluster.borrow().world.host(HostId(2)));
+        let spec = stage.cluster.borrow().spec(HostId(2));
+        let error = stage.during(cluster::join(&site, &spec, &token)).await?.unwrap_err();
+        assert!(error.to_string().contains("not an active master"), "{error}");
+        let (_, leader) = stage.cluster.borrow().leader().expect("somebody leads");
+        assert_eq!(leader.state(|it| it.members().len()), Some(2));
         Ok(())
     });
 }

@@ -31,9 +31,7 @@ pub enum ReturnError {
         "its key belongs to a master of the current epoch; keep this volume, demote that master and rejoin again"
     )]
     InRaft,
-    #[error(
-        "it is a founder, which only another founder can start; if none is left, empty its volume"
-    )]
+    #[error("it is a founder, which only another founder can start; if none is left, demote it")]
     Founder,
 }
 
