@@ -118,6 +118,20 @@ async fn space_warning(ctx: &Context) -> Option<String> {
     is_full.then(|| "the store has little or no free space; unpin something, free disk space, or change storage.max or storage.reserve".into())
 }
 
+/// `status` reads this master's own state, without a barrier.
+fn raft_warnings(ctx: &Context) -> Vec<String> {
+    let (consensus, mut warnings) = (ctx.consensus(), Vec::new());
+    if consensus.stands_still() {
+        warnings.push("this master cannot write its Raft log: its disk is full or slow".into());
+    }
+    let commit = consensus.status.read(|status| status.running.then_some(status.commit));
+    let known = commit.map(|it| it.max(ctx.view().read(|view| view.index())));
+    if ctx.standalone.is_none() && known > Some(consensus.state.read(|state| state.index())) {
+        warnings.push("this master is behind the log, so its pin counts may be out of date".into());
+    }
+    warnings
+}
+
 fn node_warnings(ctx: &Context) -> Vec<String> {
     let mut warnings = ctx.outside.warnings();
     if let Some(cause) = ctx.blocks.trouble() {
@@ -136,6 +150,7 @@ fn node_warnings(ctx: &Context) -> Vec<String> {
     if let Err(why) = cluster.outlook.check_quorum() {
         warnings.push(format!("the cluster can't accept changes: {why}"));
     }
+    warnings.extend(raft_warnings(ctx));
     warnings.extend(not_taken_over(ctx));
     warnings.extend(cluster.view.read(|view| view.time().jump.as_ref().map(Jump::warning)));
     warnings.extend(cluster.view.read(|view| view.restored().and_then(awaited)));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::api::{self, Ack, AddOptions, Node};
 use ipfs_kit_core::health::ReasonCode;
-use ipfs_kit_core::ops::{Health, Nothing};
+use ipfs_kit_core::ops::{Health, Nothing, Status};
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::runner::play_scene;
@@ -45,6 +45,14 @@ fn a_leader_whose_disk_is_full_is_replaced_and_comes_back() {
             })
             .await?;
         assert!(reasons(stage, full).await?.contains(&ReasonCode::RaftStalled));
+        stage.pass(ELECT_MS).await?;
+        let stalled = stage.cluster.borrow().machine(full).handle().unwrap();
+        let warnings =
+            stage.during(stalled.operate::<Status>(Nothing {})).await?.unwrap().warnings.join("; ");
+        assert!(
+            warnings.contains("cannot write its Raft log") && warnings.contains("is behind"),
+            "{warnings}"
+        );
         assert_eq!(stage.cluster.borrow().ended(), [], "no node gave up");
         disk.make_room();
         stage.until("rest after", convergence::REST_MS, at_rest).await?;
