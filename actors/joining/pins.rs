@@ -13,6 +13,7 @@ use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::claim::{Claim, Owner, Source, joining};
+use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
@@ -231,7 +232,7 @@ async fn claim_each(
 
 /// Whether a root that was only held for an earlier epoch is kept as long in this one. The claims of mutable files
 /// and follows end with later versions, and those of a named user whenever that user wants. The packs of an archived
-/// claim may have been deleted since the backup.
+/// claim may have been deleted since the backup, and a constraint may allow no member that is left.
 fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
     let is_direct = direct::is_direct(&label.metadata);
     let mut lasting =
@@ -239,6 +240,7 @@ fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
     label.source() == Source::Recovered
         && lasting.any(|claim| {
             claim.replicas_max > 0
+                && (claim.copies > 0 || claim.constraint == Constraint::default())
                 && !matches!(claim.source(), Source::Follow | Source::Site)
                 && (is_direct || !claim.direct)
                 && claim.expires_ms.unwrap_or(NEVER) >= until_ms

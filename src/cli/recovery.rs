@@ -95,18 +95,28 @@ fn parse(bytes: &[u8], source: &str, foreign: Code, hint: &str) -> Result<Cluste
     })
 }
 
+/// A configured name wins over the stored one, which another member may have by now.
+fn rejoin_settings(loaded: config::Loaded) -> Settings {
+    let is_named = loaded
+        .entries
+        .iter()
+        .any(|it| it.key.path == "name" && it.origin != config::Origin::Default);
+    if is_named { loaded.settings } else { history::with_stored_name(loaded.settings) }
+}
+
 /// Runs what acts on a folder; `None`: the command talks to a node.
 pub async fn offline<W: Write>(
     globals: &Globals,
     output: &mut Output<W>,
     command: &ClusterCommand,
 ) -> Option<VerbResult> {
-    let settings = || -> Result<Settings, CliError> {
+    let load = || -> Result<config::Loaded, CliError> {
         crate::client::refuse_context(globals)?;
         let loaded = config::load(&globals.sources(Vec::new()))?;
         warn(globals, &loaded);
-        Ok(loaded.settings)
+        Ok(loaded)
     };
+    let settings = || load().map(|it| it.settings);
     match command {
         ClusterCommand::Restore(args) => Some(match settings() {
             Ok(settings) => restore(globals, output, &settings, args).await,
@@ -116,13 +126,11 @@ pub async fn offline<W: Write>(
             Ok(settings) => recover(globals, output, &settings).await,
             Err(error) => Err(error.into()),
         }),
-        ClusterCommand::Rejoin { join } => {
-            Some(match (settings().map(history::with_stored_name), join) {
-                (Ok(settings), None) => rejoin(globals, output, &settings).await,
-                (Ok(settings), Some(token)) => rejoin_with(globals, output, &settings, token).await,
-                (Err(error), _) => Err(error.into()),
-            })
-        }
+        ClusterCommand::Rejoin { join } => Some(match (load().map(rejoin_settings), join) {
+            (Ok(settings), None) => rejoin(globals, output, &settings).await,
+            (Ok(settings), Some(token)) => rejoin_with(globals, output, &settings, token).await,
+            (Err(error), _) => Err(error.into()),
+        }),
         _ => None,
     }
 }

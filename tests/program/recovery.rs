@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_launcher::{INIT, member_options};
+use ipfs_kit_store::folder::VOLUME_FILE;
 use ipfs_kit_store::raft_log::{RaftLog, RaftLogOptions};
 use ipfs_kit_store::wal::WalOptions;
 use serde_json::Value;
@@ -285,6 +286,52 @@ async fn a_volume_rejoins_although_its_key_was_used_without_it() {
     master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] == 1).await;
     assert_eq!(master.says(&["cat", &cid]).await, "content of only");
     master.says(&["--yes", "node", "role", "w", "master"]).await;
+}
+
+#[tokio::test]
+async fn a_volume_whose_name_is_taken_rejoins_under_a_configured_one() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let cid = add(&master, &place, "only", &[]).await;
+    let (file, new) = (place.path("cluster.backup"), place.path("new"));
+    master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
+    let old = master.stopped().await;
+    std::fs::write(old.join(VOLUME_FILE), "").unwrap();
+    found(&new).await;
+    assert!(kit(&new, &["config", "set", "name", "m"], &[]).await.status.success());
+    assert!(kit(&new, &["cluster", "restore", file.to_str().unwrap()], &[]).await.status.success());
+    let master = Node::up(&new, &[]).await;
+
+    let rejoin = ["cluster", "rejoin", "--join", &master.token(&[]).await];
+    assert!(kit(&old, &rejoin, &[]).await.stderr.contains("is taken by"));
+    assert!(kit(&old, &["config", "set", "name", "old"], &[]).await.status.success());
+    let rejoined = kit(&old, &rejoin, &[]).await;
+    assert!(rejoined.status.success(), "{rejoined:?}");
+    let _old = Node::up(&old, &[]).await;
+    master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] != 0).await;
+}
+
+#[tokio::test]
+async fn a_replica_is_recovered_if_the_restored_claim_allows_only_a_lost_member() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let (lost, worker) = (place.worker("lost", &master).await, place.worker("w", &master).await);
+    let cid = add(&lost, &place, "moved", &["--replicas", "1", "--on", "lost"]).await;
+    let (file, new) = (place.path("cluster.backup"), place.path("new"));
+    master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
+    master.says(&["pin", "rm", &cid]).await;
+    add(&worker, &place, "moved", &["--replicas", "1", "--on", "w"]).await;
+    let folder = worker.stopped().await;
+    drop((lost, master));
+
+    found(&new).await;
+    assert!(kit(&new, &["cluster", "restore", file.to_str().unwrap()], &[]).await.status.success());
+    let master = Node::up(&new, &[]).await;
+    let rejoin = ["cluster", "rejoin", "--join", &master.token(&[]).await];
+    assert!(kit(&folder, &rejoin, &[]).await.status.success());
+    let _worker = Node::up(&folder, &[]).await;
+    let pin = master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] != 0).await;
+    assert_eq!(pin["claims"][1]["name"], "recovered");
 }
 
 /// The term and index at which a stopped node's log of a later epoch ends, or did before it was erased.
