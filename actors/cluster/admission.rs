@@ -86,7 +86,7 @@ impl Admissions {
                         && self.outlook.view.read(|view| it.has_voter(from, view.members()))
                 };
                 if let Some(genesis) = self.genesis.as_deref().filter(is_founder) {
-                    return SeedReply::Founded(genesis.clone());
+                    return SeedReply::Founded(genesis.clone()).packed();
                 }
                 match self.admit_by_secret(&spec, cap, only).await {
                     Ok(reply) => return SeedReply::Decided(reply),

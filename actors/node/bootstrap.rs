@@ -112,7 +112,7 @@ impl Applicant {
                 {
                     saved = self.learn(state, known);
                 }
-                SeedReply::Candidate(state.borrow().own.clone())
+                SeedReply::Candidate(state.borrow().own.clone()).packed()
             };
             // The sender may have given up.
             let _ = reply.send(self.seeds.answer(from, &request, handle).await);
@@ -184,7 +184,12 @@ impl Applicant {
             }
         }
         let replies = join_all(targets.iter().map(|to| self.seeds.ask(to, request))).await;
-        let mut replies: Vec<_> = replies.into_iter().zip(&targets).enumerate().collect();
+        let mut replies: Vec<_> = replies
+            .into_iter()
+            .map(|it| it.map(SeedReply::unpacked))
+            .zip(&targets)
+            .enumerate()
+            .collect();
         // A copy of a candidate's volume has its nonce, and only some seeds may know that it has run since.
         replies.sort_by_key(|(_, (reply, _))| matches!(reply, Ok(SeedReply::Founded(_))));
         for (at, (reply, (key, addr))) in replies {
@@ -203,9 +208,7 @@ impl Applicant {
                     }
                     round.members.push((has_quorum, reason));
                 }
-                Ok(SeedReply::Founded(genesis))
-                    if !genesis.nonces.contains(&state.borrow().own.nonce) =>
-                {
+                Ok(SeedReply::Founded(genesis)) if !genesis.admits(state.borrow().own.nonce) => {
                     let reason = ReturnError::LostState.to_string();
                     return Err(BootstrapError::Refused { code: Code::Identity.into(), reason });
                 }
@@ -226,7 +229,8 @@ impl Applicant {
                     return Err(BootstrapError::Refused { code, reason });
                 }
                 Err(reason) if at < seeds => round.failures.push(reason),
-                Err(_) => {}
+                Err(_)
+                | Ok(SeedReply::CandidateWithNonce(..) | SeedReply::FoundedWithNonces(..)) => {}
             }
         }
         Ok(None)

@@ -42,6 +42,8 @@ const NEWER_MAGIC: [u8; 4] = *b"IKNH";
 const NEWER_BYTES_MAX: u64 = 64;
 const GENESIS_FILE: &str = "genesis";
 const GENESIS_MAGIC: [u8; 4] = *b"IKGE";
+const FOUNDERS_FILE: &str = "genesis.nonces";
+const FOUNDERS_MAGIC: [u8; 4] = *b"IKGN";
 const NONCE_FILE: &str = "candidate";
 const NONCE_MAGIC: [u8; 4] = *b"IKCA";
 const KNOWN_FILE: &str = "cluster.known";
@@ -289,6 +291,8 @@ pub(super) fn load<T: serde::de::DeserializeOwned>(
 }
 
 pub(super) fn save_genesis(disk: &dyn Disk, genesis: &Genesis) -> Result<(), JournalError> {
+    let nonces = codec::seal(Kind::Record, &genesis.nonces);
+    write_record(disk, FOUNDERS_FILE, FOUNDERS_MAGIC, RECORD_VERSION, &nonces)?;
     Ok(write_record(
         disk,
         GENESIS_FILE,
@@ -305,6 +309,9 @@ pub(super) fn load_genesis(
 ) -> Result<Option<Genesis>, JournalError> {
     let Some(membership) = membership.filter(|it| it.founder) else { return Ok(None) };
     let genesis: Option<Genesis> = load(disk, GENESIS_FILE, GENESIS_MAGIC, MEMBERSHIP_BYTES_MAX)?;
+    let nonces =
+        load(disk, FOUNDERS_FILE, FOUNDERS_MAGIC, MEMBERSHIP_BYTES_MAX)?.unwrap_or_default();
+    let genesis = genesis.map(|it| Genesis { nonces, ..it });
     Ok(genesis.filter(|it| it.cluster == membership.cluster))
 }
 

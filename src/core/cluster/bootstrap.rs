@@ -39,6 +39,30 @@ pub enum SeedReply {
     Founded(Genesis),
     /// The sender is admitted, or never will be.
     Decided(JoinReply),
+    /// `Candidate` with its nonce. See [`Self::packed`].
+    CandidateWithNonce(Candidate, u64),
+    /// `Founded` with its nonces.
+    FoundedWithNonces(Genesis, BTreeSet<u64>),
+}
+
+impl SeedReply {
+    /// For sending. The encodings of candidates and of the genesis are fixed, so nonces are sent beside them.
+    pub fn packed(self) -> Self {
+        match self {
+            Self::Candidate(it) => Self::CandidateWithNonce(it.clone(), it.nonce),
+            Self::Founded(it) => Self::FoundedWithNonces(it.clone(), it.nonces),
+            other => other,
+        }
+    }
+
+    /// The reverse of [`Self::packed`].
+    pub fn unpacked(self) -> Self {
+        match self {
+            Self::CandidateWithNonce(it, nonce) => Self::Candidate(Candidate { nonce, ..it }),
+            Self::FoundedWithNonces(it, nonces) => Self::Founded(Genesis { nonces, ..it }),
+            other => other,
+        }
+    }
 }
 
 /// What a candidate tells others.
@@ -46,6 +70,7 @@ pub enum SeedReply {
 pub struct Candidate {
     pub spec: MemberSpec,
     /// Random, and stored until it is a member. So a founder that has lost all but its key cannot start from the genesis again.
+    #[serde(skip)]
     pub nonce: u64,
     /// The highest cluster version that it supports.
     pub level: Level,
@@ -77,7 +102,8 @@ pub struct Genesis {
     pub wall_ms: u64,
     /// In the order of their node IDs.
     pub masters: Vec<MemberSpec>,
-    /// Their [`Candidate::nonce`]s.
+    /// Their [`Candidate::nonce`]s; empty if it was stored without them.
+    #[serde(skip)]
     pub nonces: BTreeSet<u64>,
 }
 
@@ -120,6 +146,11 @@ impl Genesis {
             }
         }
         Ok(state)
+    }
+
+    /// Whether the candidate with this nonce may start from it.
+    pub fn admits(&self, nonce: u64) -> bool {
+        self.nonces.is_empty() || self.nonces.contains(&nonce)
     }
 
     /// Whether the node with this key still has the vote that it was given as a founder.
