@@ -58,14 +58,13 @@ struct Table {
 }
 
 impl Tokens {
-    /// Reads them. A folder without a token for the metrics, as older versions made it, gets one.
+    /// Reads them, and generates one that is missing: it was deleted, or older versions did not have it.
     pub fn open(folder: &Path) -> Result<Arc<Self>, FolderError> {
-        let api = ApiToken::read(&folder.join(TOKEN_FILE))?;
-        let path = folder.join(METRICS_TOKEN_FILE);
-        let metrics = match ApiToken::read(&path) {
-            Err(error) if error.is_absent() => ApiToken::create(&path)?,
-            read => read?,
+        let read = |name| match ApiToken::read(&folder.join(name)) {
+            Err(error) if error.is_absent() => ApiToken::replace(&folder.join(name)),
+            read => read,
         };
+        let (api, metrics) = (read(TOKEN_FILE)?, read(METRICS_TOKEN_FILE)?);
         let table = RwLock::new(Table { api, metrics, generation: 0 });
         Ok(Arc::new(Self { folder: folder.to_owned(), table }))
     }

@@ -86,6 +86,18 @@ async fn a_scrapers_token_reads_figures_and_nothing_else_until_it_is_replaced() 
     assert_eq!(http_get(&node, "/api/v1/operations", Some(&read(&node, "api.token"))).await.0, 200);
 }
 
+#[tokio::test]
+async fn a_deleted_token_is_replaced_at_the_next_start() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let old = read(&node, "api.token");
+    let folder = node.stopped().await;
+    std::fs::remove_file(folder.join("api.token")).unwrap();
+    let node = Node::up(&folder, &[]).await;
+    assert_eq!(http_get(&node, "/api/v1/operations", Some(&old)).await.0, 401);
+    assert_eq!(http_get(&node, "/api/v1/operations", Some(&read(&node, "api.token"))).await.0, 200);
+}
+
 /// A command of somebody who is in no group but this one.
 async fn as_nobody(node: &Node, group: &str, args: &[&str]) -> Ended {
     let (user, group) = (format!("--reuid={NOBODY}"), format!("--regid={group}"));
