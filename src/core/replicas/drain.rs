@@ -22,6 +22,7 @@ const STUCK_SHOWN_MAX: usize = 64;
 /// Most members that one reason names.
 const MEMBERS_NAMED_MAX: usize = 4;
 const PAUSED: &str = "repair is paused until the lost members return, or are retired or removed";
+const AWAITED: &str = "it waits for a worker of the restored backup, which `status` names";
 
 /// Looks at no more than `count` of the pins that a member is asked to hold, behind `after`, and adds them to `moving`.
 /// Where to go on, unless that was all. Nothing moves while repair `is_paused`.
@@ -38,7 +39,8 @@ pub fn look(
     for (slot, pin) in state.holdings_after(node, after).take(count) {
         let pin = pin.read();
         (last, seen) = (Some(slot), seen + 1);
-        let reason = obstacle(state, &fleet, node, &pin);
+        let reason = obstacle(state, &fleet, node, &pin)
+            .or_else(|| state.awaits_former_holder(&pin).then(|| AWAITED.to_owned()));
         add_pin(moving, pin, reason.or_else(|| is_paused.then(|| PAUSED.to_owned())));
     }
     last.filter(|_| seen == count)

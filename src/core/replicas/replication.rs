@@ -295,9 +295,7 @@ impl Planner {
             return;
         }
         self.proposed.remove(cid);
-        // A remote has the content, so the former members need not be waited for.
-        let has_remote = || state.remotes().can_serve(cid, &pin.spec.metadata, None);
-        if state.restored().is_some_and(|restored| restored.holds_back(&pin)) && !has_remote() {
+        if state.awaits_former_holder(&pin) {
             return;
         }
         let copies = Copies::of(&pin, state, &self.away);

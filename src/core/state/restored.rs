@@ -6,12 +6,19 @@ use crate::cluster::restored::{FIRST_WAIT_MS, NEXT_WAIT_MS, Restored};
 use crate::command::Refusal;
 use crate::id::{NodeId, PeerKey};
 use crate::member::{Member, Role};
+use crate::pin::Pin;
 use crate::setting::{self, Setting};
 
 impl ClusterState {
     /// Former members that may return; `None` unless the cluster was restored from a backup.
     pub fn restored(&self) -> Option<&Restored> {
         setting::restored(&self.settings)
+    }
+
+    /// Whether a pin's replicas stay as they are until a worker of the backup returns. A copy on a remote ends the wait.
+    pub(crate) fn awaits_former_holder(&self, pin: &Pin) -> bool {
+        self.restored().is_some_and(|restored| restored.holds_back(pin))
+            && !self.remotes().can_serve(&pin.spec.cid, &pin.spec.metadata, None)
     }
 
     /// Remembers the members of the backup, which are about to be removed.

@@ -3,8 +3,9 @@
 use super::*;
 use crate::claim::Owner;
 use crate::command::{Op, Placed, PlacedClaim};
-use crate::fixture::{World, cid, pin_spec};
-use crate::member::Cordon;
+use crate::fixture::{World, cid, pin_spec, spec};
+use crate::id::ClusterId;
+use crate::member::{Cordon, Role};
 
 fn drained(world: &World, node: u64) -> Moving {
     let (mut moving, mut after) = (Moving::of(NodeId(node)), None);
@@ -43,6 +44,20 @@ fn where_nobody_else_may_hold_everything_is_stuck_and_each_member_has_its_reason
     let moving = drained(&world, 2);
     assert_eq!((moving.pins, moving.stuck_count), (5, 5));
     assert_eq!(moving.stuck[0].reason, "no other member can hold it (n1 is cordoned, n3 is lost)");
+}
+
+#[test]
+fn a_pin_that_waits_for_a_worker_of_the_backup_says_so() {
+    let mut world = World::with_workers(2);
+    world.pin(1, (1, 2), &[2, 3]);
+    world.state.restore(ClusterId([1; 16]), 5, &spec(50, Role::Master), 0).unwrap();
+    world.join(spec(2, Role::Worker));
+    world.join(spec(60, Role::Worker));
+    world.run(Op::Cordon { node: NodeId(2), cordon: Some(Cordon::Drained) });
+    let reasons = Vec::from_iter(drained(&world, 2).stuck.into_iter().map(|it| it.reason));
+    assert_eq!(reasons, [AWAITED]);
+    world.join(spec(3, Role::Worker));
+    assert_eq!(drained(&world, 2).stuck_count, 0);
 }
 
 #[test]
