@@ -62,6 +62,8 @@ impl Admissions {
             // Another volume may have acknowledged entries up to here under this key.
             let term = self.consensus.status.read(|status| status.term);
             let index = self.consensus.state.read(ClusterState::index);
+            // Consensus has stopped meanwhile, and every log is newer than term 0.
+            let reply = if term == 0 { inactive() } else { reply };
             return codec::seal(kind, &(reply, term, index)).into();
         }
         codec::seal(kind, &reply).into()
@@ -99,7 +101,7 @@ impl Admissions {
         SeedReply::Member { known, has_quorum: self.outlook.check_quorum().is_ok(), reason }
     }
 
-    /// A member reports its host when it first starts in an epoch.
+    /// A member reports its host when it first starts in a cluster.
     fn has_run(&self, key: PeerKey) -> bool {
         self.outlook.view.read(|view| {
             let member = view.members().values().find(|it| it.spec.key == key);
@@ -189,7 +191,7 @@ impl Admissions {
         let cluster = self.consensus.state.read(|state| state.cluster());
         // A former master still has its last state.
         let Some(cluster) = cluster.filter(|_| self.consensus.is_moving()) else {
-            return refused(Code::NotReady, "this node is not an active master".into());
+            return inactive();
         };
         if request.token.cluster != cluster {
             let reason =
@@ -266,6 +268,10 @@ impl Admissions {
         let dials = futures_util::future::join_all(dials).await;
         dials.into_iter().flatten().collect()
     }
+}
+
+fn inactive() -> JoinReply {
+    refused(Code::NotReady, "this node is not an active master".into())
 }
 
 fn barred(error: ReturnError) -> JoinReply {

@@ -13,9 +13,9 @@ use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::claim::{Claim, Owner, Source, joining};
-use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::member::Member;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::records::TableId;
@@ -197,11 +197,12 @@ async fn claim_each(
     let ttl_ms = |root: &Cid| former.get(root).and_then(|claim| label_of(ctx, claim).1);
     let own =
         Vec::from_iter(own.into_iter().map(|(root, label)| (root.clone(), (label, ttl_ms(&root)))));
+    let member = cluster.view.read(|view| view.members().get(&cluster.node).cloned());
     let (mut answers, mut pins) = (Vec::new(), Vec::new());
     for ((cid, label), line) in own.into_iter().zip(known.items) {
         let until_ms = expiries.get(&cid).copied().unwrap_or(NEVER);
         match line {
-            Line::Done(pin) if is_accounted_for(&pin, &label.0, until_ms) => {
+            Line::Done(pin) if is_accounted_for(&pin, &label.0, until_ms, member.as_ref()) => {
                 answers.push((cid, Ok(())))
             }
             Line::Done(_) => {
@@ -232,15 +233,15 @@ async fn claim_each(
 
 /// Whether a root that was only held for an earlier epoch is kept as long in this one. The claims of mutable files
 /// and follows end with later versions, and those of a named user whenever that user wants. The packs of an archived
-/// claim may have been deleted since the backup, and a constraint may allow no member that is left.
-fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
+/// claim may have been deleted since the backup, and a constraint that excludes `holder` may allow no member that is left.
+fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64, holder: Option<&Member>) -> bool {
     let is_direct = direct::is_direct(&label.metadata);
     let mut lasting =
         pin.claims.iter().filter(|claim| !matches!(claim.owner, Owner::Files | Owner::User(_)));
     label.source() == Source::Recovered
         && lasting.any(|claim| {
             claim.replicas_max > 0
-                && (claim.copies > 0 || claim.constraint == Constraint::default())
+                && (claim.copies > 0 || holder.is_some_and(|it| claim.constraint.admits(it)))
                 && !matches!(claim.source(), Source::Follow | Source::Site)
                 && (is_direct || !claim.direct)
                 && claim.expires_ms.unwrap_or(NEVER) >= until_ms

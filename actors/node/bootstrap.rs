@@ -94,7 +94,6 @@ impl Applicant {
         } else {
             journal::save_membership(&*self.disk, &admission.membership)?;
         }
-
         Ok(admission)
     }
 

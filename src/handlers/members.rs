@@ -135,8 +135,11 @@ pub(crate) async fn out_of_raft(ctx: &Context, node: NodeId) -> Result<(), Failu
     out.unwrap_or_else(|_| {
         let message =
             format!("{node} could not leave raft: no safe membership change was possible");
-        Err(failure(Code::Timeout, message)
-            .hint("a majority of the other masters must be up, and any promotion must finish first; see `node.ls`")) })
+        Err(failure(Code::Timeout, message).hint(
+            "a majority of the other masters must be up, and any promotion must finish first; \
+             see `node.ls`",
+        ))
+    })
 }
 
 impl Handles<ops::ClusterPrograms, Caller> for Context {

@@ -10,7 +10,9 @@ use ipfs_kit_store::raft_log::{RaftLog, RaftLogOptions};
 use ipfs_kit_store::wal::WalOptions;
 use serde_json::Value;
 
-use super::harness::{Node, Place, command, free_address, kit, spawn_kit, to_its_end, up_ends};
+use super::harness::{
+    Node, Place, collect_garbage, command, free_address, kit, spawn_kit, to_its_end, up_ends,
+};
 use super::leadership::masters;
 use super::unattended::keep_only_identity;
 
@@ -234,6 +236,24 @@ async fn a_token_does_not_readmit_a_master_that_lost_its_log() {
 }
 
 #[tokio::test]
+async fn a_key_alone_is_refused_after_a_recovery() {
+    let place = Place::new();
+    let [first, second, third] = masters(&place).await;
+    let worker = place.worker("w", &first).await;
+    third.until(&["cluster", "describe"], |it| it["members"][3]["host"].is_string()).await;
+    let (folder, left) = (worker.stopped().await, third.stopped().await);
+    drop((first, second));
+    assert!(kit(&left, &["cluster", "recover", "--yes"], &[]).await.status.success());
+    let master = Node::up(&left, &[]).await;
+
+    keep_only_identity(&folder);
+    assert!(
+        kit(&folder, &["init", "--join", &master.token(&[]).await], &[]).await.status.success()
+    );
+    up_ends(&folder, &[]).await.refused(8, "E_IDENTITY", &["a member's key but not its state"]);
+}
+
+#[tokio::test]
 async fn a_volume_rejoins_although_its_key_was_used_without_it() {
     let place = Place::new();
     let master = place.master("m").await;
@@ -272,6 +292,7 @@ async fn a_volume_rejoins_although_its_key_was_used_without_it() {
         "{refused:?}"
     );
     master.says(&["--yes", "node", "role", "w", "worker"]).await;
+    let interim = add(&empty, &place, "interim", &["--replicas", "1", "--on", "w"]).await;
     empty.stopped().await;
 
     let rejoined =
@@ -285,6 +306,7 @@ async fn a_volume_rejoins_although_its_key_was_used_without_it() {
     let _worker = Node::up(&whole, &[]).await;
     master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] == 1).await;
     assert_eq!(master.says(&["cat", &cid]).await, "content of only");
+    master.until(&["pin", "status", &interim], |pin| pin["replicas_live"] == 0).await;
     master.says(&["--yes", "node", "role", "w", "master"]).await;
 }
 
@@ -312,15 +334,21 @@ async fn a_volume_whose_name_is_taken_rejoins_under_a_configured_one() {
 }
 
 #[tokio::test]
-async fn a_replica_is_recovered_if_the_restored_claim_allows_only_a_lost_member() {
+async fn a_replica_is_recovered_only_if_the_restored_claim_excludes_its_holder() {
     let place = Place::new();
     let master = place.master("m").await;
     let (lost, worker) = (place.worker("lost", &master).await, place.worker("w", &master).await);
     let cid = add(&lost, &place, "moved", &["--replicas", "1", "--on", "lost"]).await;
+    master.says(&["node", "cordon", "w"]).await;
+    let on_either = ["--replicas", "1", "--on", "lost", "--on", "w"];
+    let allowed = add(&lost, &place, "allowed", &on_either).await;
+    master.says(&["node", "uncordon", "w"]).await;
     let (file, new) = (place.path("cluster.backup"), place.path("new"));
     master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
-    master.says(&["pin", "rm", &cid]).await;
-    add(&worker, &place, "moved", &["--replicas", "1", "--on", "w"]).await;
+    for (cid, name) in [(&cid, "moved"), (&allowed, "allowed")] {
+        master.says(&["pin", "rm", cid]).await;
+        add(&worker, &place, name, &["--replicas", "1", "--on", "w"]).await;
+    }
     let folder = worker.stopped().await;
     drop((lost, master));
 
@@ -329,9 +357,14 @@ async fn a_replica_is_recovered_if_the_restored_claim_allows_only_a_lost_member(
     let master = Node::up(&new, &[]).await;
     let rejoin = ["cluster", "rejoin", "--join", &master.token(&[]).await];
     assert!(kit(&folder, &rejoin, &[]).await.status.success());
-    let _worker = Node::up(&folder, &[]).await;
+    let worker = Node::up(&folder, &[]).await;
     let pin = master.until(&["pin", "status", &cid], |pin| pin["replicas_live"] != 0).await;
     assert_eq!(pin["claims"][1]["name"], "recovered");
+    // Both roots were offered in one batch.
+    let pin = master.json(&["pin", "status", &allowed]).await;
+    assert_eq!(pin["claims"].as_array().unwrap().len(), 1, "{pin}");
+    collect_garbage(&worker).await;
+    assert_eq!(master.says(&["cat", &allowed]).await, "content of allowed");
 }
 
 /// The term and index at which a stopped node's log of a later epoch ends, or did before it was erased.

@@ -125,7 +125,8 @@ impl ClusterState {
                 member.raft = RaftStanding::Voter;
                 member.liveness = Liveness::Alive;
             } else {
-                self.forget_host(member.id, &mut Vec::new())?;
+                // Its host stays, and bars a directory that has only its key. That could vote, and then the member's own
+                // volume would follow this epoch without the vote.
                 member.raft = RaftStanding::None;
                 if member.spec.role == Role::Master {
                     member.spec.role = Role::Worker;

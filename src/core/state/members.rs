@@ -42,7 +42,7 @@ impl ClusterState {
         rows.filter_map(|row| Some((NodeId(row.key.parse().ok()?), &row.value[..]))).collect()
     }
 
-    /// A new epoch does this too, so that a host shows that its member has run in the current one.
+    /// A restore does this too, so that a host shows that its member has run in this cluster.
     pub(super) fn forget_host(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
         self.remove_record(TableId::HOSTS, node.0.to_string(), out)
     }
