@@ -161,6 +161,8 @@ pub(crate) struct Task {
     applied_term: u64,
     checkpoint_index: u64,
     checkpointing: bool,
+    /// After a failed checkpoint, only a request starts another one before this.
+    checkpoint_not_before: Instant,
     receiving: bool,
     pending_offer: Option<raft::SnapshotOffer>,
     jobs: mpsc::Sender<Job>,

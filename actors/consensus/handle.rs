@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ipfs_kit_consensus::SnapshotManifest;
 use ipfs_kit_core::cluster::masters_clock::MastersClock;
 use ipfs_kit_core::cluster::timekeeper::{Clocks, Reading, Timekeeper};
 use ipfs_kit_core::command::{Command, Outcome};
@@ -67,7 +66,7 @@ pub enum Input {
     /// A checkpoint now.
     Checkpoint {
         /// What is in it.
-        reply: oneshot::Sender<SnapshotManifest>,
+        reply: oneshot::Sender<super::look::Written>,
     },
     /// The connection to a member broke: if it leads, others need not wait long for it.
     Disconnected {

@@ -13,6 +13,7 @@ use ipfs_kit_core::member::{Liveness, Member, RaftStanding, Role};
 use ipfs_kit_core::proto::Request;
 use ipfs_kit_store::checkpoint::{CheckpointMeta, CheckpointWriter};
 use ipfs_kit_store::raft_log;
+use tokio::time::Instant;
 
 use super::requests::Taken;
 use super::{ConsensusError, Job, RaftStatus, Task, Told};
@@ -24,6 +25,8 @@ use crate::ports::{WorkLane, work};
 const LOOK_TICKS: u64 = 4;
 /// So that the entries of a burst do not stay in memory once the followers have them.
 const SHRINK_CACHE_MS: u64 = 5_000;
+/// Each attempt at a checkpoint may write until the disk is full.
+const RETRY_CHECKPOINT_AFTER: Duration = Duration::from_secs(5);
 /// Election timeouts without a word of a leader after which a node trusts its log again although its end was
 /// cut: with an honest disk only what was never acknowledged can be cut, and a cluster all of whose
 /// masters lost power at once must come back.
@@ -251,8 +254,11 @@ impl Task {
         let wanted = self.core.checkpoint_wanted().is_some_and(|at| at > self.checkpoint_index);
         let size = |from, to| self.deps.log.bytes_between(from, to);
         let due = self.compaction().checkpoint_due(&status, self.checkpoint_index, &size);
-        let wanted = wanted || !self.wanted.is_empty();
-        if self.checkpointing || !(wanted || due) || status.applied == self.checkpoint_index {
+        let due = (wanted || due) && Instant::now() >= self.checkpoint_not_before;
+        if self.checkpointing
+            || (!due && self.wanted.is_empty())
+            || status.applied == self.checkpoint_index
+        {
             return;
         }
         self.checkpointing = true;
@@ -314,7 +320,9 @@ impl Task {
             }
             Job::CheckpointWritten(Err(reason)) => {
                 self.checkpointing = false;
+                self.checkpoint_not_before = Instant::now() + RETRY_CHECKPOINT_AFTER;
                 tracing::error!(%reason, "the checkpoint was not written");
+                self.fail_checkpoints(&reason);
             }
             Job::SnapshotReceived(offer) => {
                 self.receiving = false;

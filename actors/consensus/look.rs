@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use ipfs_kit_consensus::{self as raft, LogView};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_store::checkpoint::CheckpointError;
 use ipfs_kit_store::raft_log::RaftLog;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -10,6 +12,8 @@ use tokio::sync::oneshot;
 use super::handle::{ConsensusHandle, Input, ProposeError};
 use super::log_view::StoredLog;
 use super::{Task, raft_id};
+use crate::api::Failure;
+use crate::causes::with_causes;
 
 /// Raft as this master sees it.
 #[derive(Clone, Debug)]
@@ -24,8 +28,11 @@ pub struct Seen {
 #[derive(Debug)]
 pub(super) struct Wanted {
     index: u64,
-    reply: oneshot::Sender<raft::SnapshotManifest>,
+    reply: oneshot::Sender<Written>,
 }
+
+/// A checkpoint, or why it was not written.
+pub type Written = Result<raft::SnapshotManifest, Failure>;
 
 impl ConsensusHandle {
     /// Where this master, and on the leader everybody else, is in the log.
@@ -36,7 +43,7 @@ impl ConsensusHandle {
     }
 
     /// Waits for a checkpoint of all that is applied here now.
-    pub async fn checkpoint(&self) -> Result<raft::SnapshotManifest, ProposeError> {
+    pub async fn checkpoint(&self) -> Result<Written, ProposeError> {
         let (reply, written) = oneshot::channel();
         self.put(Input::Checkpoint { reply })?;
         written.await.map_err(|_| ProposeError::NotRunning)
@@ -49,7 +56,7 @@ impl Task {
         Seen { status: self.core.status(), tick }
     }
 
-    pub(super) fn want_checkpoint(&mut self, reply: oneshot::Sender<raft::SnapshotManifest>) {
+    pub(super) fn want_checkpoint(&mut self, reply: oneshot::Sender<Written>) {
         self.wanted.push(Wanted { index: self.core.applied_index(), reply });
         self.give_checkpoints();
         self.checkpoint_if_due();
@@ -62,7 +69,20 @@ impl Task {
         for Wanted { reply, .. } in self.wanted.extract_if(.., has) {
             let source = raft_id(self.deps.node);
             // Whoever asked may have given up.
-            let _ = reply.send(super::snapshots::to_raft(&newest, self.conf.clone(), source));
+            let _ = reply.send(Ok(super::snapshots::to_raft(&newest, self.conf.clone(), source)));
+        }
+    }
+
+    /// Tells whoever waits for a checkpoint that it failed.
+    pub(super) fn fail_checkpoints(&mut self, error: &CheckpointError) {
+        let is_full = matches!(error, CheckpointError::Disk(it) if it.is_full());
+        let code = if is_full { Code::Full } else { Code::Store };
+        let failure =
+            Failure::new(code, format!("no checkpoint was written: {}", with_causes(error)))
+                .hint("the log is intact; free space on this master's disk, or check the disk");
+        for Wanted { reply, .. } in self.wanted.drain(..) {
+            // Whoever asked may have given up.
+            let _ = reply.send(Err(failure.clone()));
         }
     }
 }

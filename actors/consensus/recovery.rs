@@ -103,6 +103,7 @@ pub(super) fn recover(mut deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryErro
         applied_term,
         checkpoint_index,
         checkpointing: false,
+        checkpoint_not_before: Instant::now(),
         receiving: false,
         pending_offer: None,
         jobs,

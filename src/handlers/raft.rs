@@ -184,7 +184,7 @@ impl Handles<ops::RaftSnapshotTake, Caller> for Context {
         let written = written.map_err(|error: ProposeError| {
             failure(Code::Busy, format!("no checkpoint was written: {error}"))
                 .hint("try again in a moment")
-        })?;
+        })??;
         let (index, term, size_bytes) = (written.index, written.term, written.size_bytes);
         Ok(RaftSnapshot { node: cluster.node, index, term, size_bytes })
     }

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::{self, Ack, AddOptions, Node};
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::health::ReasonCode;
-use ipfs_kit_core::ops::{Health, Nothing, Status};
+use ipfs_kit_core::ops::{Health, Nothing, RaftSnapshotTake, Status};
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::runner::play_scene;
@@ -59,6 +60,23 @@ fn a_leader_whose_disk_is_full_is_replaced_and_comes_back() {
         assert_eq!(reasons(stage, full).await?, []);
         client::read_back(stage, LEECHER, &tree).await?;
         assert_eq!(stage.cluster.borrow().ended(), [], "no node gave up");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_checkpoint_that_does_not_fit_fails_and_can_be_repeated() {
+    play_scene(14, async |stage| {
+        story::gather(stage).await?;
+        story::add(stage, HostId(0), 0).await?;
+        stage.until("rest", convergence::REST_MS, at_rest).await?;
+        let (host, leader) = stage.cluster.borrow().leader().expect("somebody leads");
+        let disk = stage.cluster.borrow().world.host(host).disk.sim().clone();
+        disk.fill_after(0, Full::Everything);
+        let failure = stage.during(leader.operate::<RaftSnapshotTake>(Nothing {})).await?;
+        assert_eq!(failure.unwrap_err().code, Code::Full);
+        disk.make_room();
+        stage.during(leader.operate::<RaftSnapshotTake>(Nothing {})).await?.unwrap();
         Ok(())
     });
 }
