@@ -5,7 +5,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::member::{Liveness, Role};
+use ipfs_kit_core::member::{Cordon, Liveness, Role};
 use ipfs_kit_core::ops::{self, NodeInfo, NodeRequest, NodeRoleRequest, Nothing};
 
 use crate::error::{CliError, Done, VerbResult};
@@ -98,8 +98,8 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
         if let Some(error) =
             unless_removed(until_empty(session, member, &mut unretired).await)?.flatten()
         {
-            for member in surplus.iter().filter(|it| it.cordon.is_none()) {
-                unless_removed(client.run::<ops::NodeUncordon>(&request(member)).await)?;
+            for member in surplus {
+                undo_drain(session, member).await?;
             }
             for member in
                 surplus.iter().filter(|it| it.role == Role::Master && !unretired.contains(it))
@@ -125,6 +125,23 @@ async fn drain<W: Write>(session: &Session<W>, surplus: &[NodeInfo]) -> Result<(
         }
     }
     Ok(())
+}
+
+/// Gives a member the cordon that it had before this command.
+async fn undo_drain<W: Write>(session: &Session<W>, before: &NodeInfo) -> Result<(), CliError> {
+    let (client, request) = (&session.client, request(before));
+    let undone = match before.cordon {
+        None => client.run::<ops::NodeUncordon>(&request).await,
+        Some(Cordon::Closed) => client.run::<ops::NodeCordon>(&request).await,
+        Some(Cordon::Drained) => {
+            session.say(&format!(
+                "{0} was drained already, and stays so; ipfs-kit node uncordon {0} undoes that",
+                before.name
+            ));
+            return Ok(());
+        }
+    };
+    unless_removed(undone).map(drop)
 }
 
 /// Until it is retired, a lost member keeps its replicas and may pause repair. Returns whether there was one.
@@ -155,10 +172,10 @@ async fn until_empty<W: Write>(
             let now = client.run::<ops::NodeShow>(&request).await?;
             let hint = match now.away || now.liveness == Liveness::Lost {
                 true => {
-                    "the drain was cancelled; start the member again, as it may have the last replica"
+                    "this command's drain was cancelled; start the member again, as it may have the last replica"
                 }
                 false => {
-                    "the drain was cancelled; start lost members, keep more members, or pin or publish with fewer replicas"
+                    "this command's drain was cancelled; start lost members, keep more members, or pin or publish with fewer replicas"
                 }
             };
             return Ok((moving.pins > 0).then(|| moves::stuck(&now, &moving).hint(hint)));

@@ -153,6 +153,12 @@ async fn a_volume_that_failed_to_mount_or_was_scaled_away_comes_back() {
         !refused.status.success() && refused.stderr.contains("drain was cancelled"),
         "{refused:?}"
     );
+    let cordon = async || master.json(&["node", "show", "w1"]).await["cordon"].clone();
+    assert!(cordon().await.is_null());
+    let before = master.json(&["node", "cordon", "w1"]).await["cordon"].clone();
+    assert!(!master.run(&["--yes", "node", "scale", "w", "1"]).await.status.success());
+    assert_eq!(cordon().await, before);
+    master.says(&["node", "uncordon", "w1"]).await;
     master.says(&["pin", "set", &root, "--anywhere"]).await;
 
     let (volume, aside) = (nodes.remove(1).folder_after_kill().await, fleet.place.path("aside"));
