@@ -74,6 +74,13 @@ impl CliError {
         self
     }
 
+    /// With this hint, unless it has one.
+    #[must_use]
+    pub fn or_hint(mut self, hint: impl Into<String>) -> Self {
+        self.hint.get_or_insert_with(|| hint.into());
+        self
+    }
+
     /// With the exit code of the signal that ended the command.
     #[must_use]
     pub fn ended_by(mut self, exit_code: u8) -> Self {

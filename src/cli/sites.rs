@@ -92,8 +92,12 @@ pub async fn publish<W: Write>(session: &mut Session<W>, args: PublishArgs) -> V
     // First, so that a caller who may not publish uploads nothing.
     let (before, name) = (find(session, &args.name).await?, args.name.clone());
     let site = if let Some(dir) = &args.dir {
-        let root = upload(session, dir, &args).await?;
-        publish_root(session, root, &args).await?
+        let root = upload(session, dir, &args).await.map_err(|halt| match halt {
+            Halt::Failed(error) => error.or_hint("the site is unchanged; publish again").into(),
+            Halt::PipeClosed => Halt::PipeClosed,
+        })?;
+        let hint = format!("ipfs-kit site ls {name} shows whether {root} was published");
+        publish_root(session, root, &args).await.map_err(|error| error.or_hint(hint))?
     } else {
         let versions = before.ok_or_else(|| unknown(&name))?.versions;
         let previous = versions.get(1).filter(|it| it.published_ms <= versions[0].published_ms);
