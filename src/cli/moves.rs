@@ -12,6 +12,7 @@ use ipfs_kit_core::ops::{
     Masters, Moving, NodeDrain, NodeForecast, NodeInfo, NodeMoving, NodeRequest, NodeRole,
     NodeRoleRequest, NodeShow, RoleForecast, RoleStep,
 };
+use tokio::time::Instant;
 
 use super::error::{CliError, Done, VerbResult};
 use super::members::{MEMBER, find, whom};
@@ -21,6 +22,8 @@ use super::session::Session;
 
 /// Between two looks at what is under way.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How long a step of a promotion may take without a notice. It has no deadline, because the state may be large.
+const SLOW_STEP: Duration = Duration::from_secs(10);
 /// How often in a row nothing may have moved, and nothing be movable, before a drain ends unfinished: the planner may be
 /// about to try another member.
 const STUCK_LOOKS: u32 = 15;
@@ -129,6 +132,7 @@ pub(super) async fn follow<W: Write>(
     tokio::pin!(asking);
 
     let show = NodeRequest { node: request.node.clone() };
+    let mut step_began = Some(Instant::now());
     loop {
         tokio::select! {
             biased;
@@ -142,9 +146,20 @@ pub(super) async fn follow<W: Write>(
         let is_done = |step: &RoleStep| step.is_done(&info, request.role);
         while let Some(step) = steps.next_if(is_done) {
             session.say(&format!("{} {}", info.name, step.words(request.role)));
+            step_began = Some(Instant::now());
         }
         if is_committed && steps.peek().is_none() {
             return Ok(info);
+        }
+        if is_committed
+            && request.role == Role::Master
+            && step_began.take_if(|it| it.elapsed() >= SLOW_STEP).is_some()
+        {
+            session.say(&format!(
+                "{0} does not vote yet; it may be receiving a large state, or its disk may be full. Its log \
+                 says which, and ipfs-kit node demote {0} cancels the promotion",
+                info.name
+            ));
         }
         if is_committed && info.role != request.role {
             let what = format!("{} was made a {} meanwhile", info.name, info.role);
@@ -240,7 +255,7 @@ pub(super) async fn until_moved<W: Write>(
     deadline: Option<Duration>,
 ) -> Result<(Moving, bool), CliError> {
     let (mut progress, mut last, mut stuck_looks) = (session.progress("draining", None), None, 0);
-    let began = tokio::time::Instant::now();
+    let began = Instant::now();
     loop {
         let answer = session.client.run::<NodeMoving>(request).await;
         let is_late = deadline.is_some_and(|deadline| began.elapsed() >= deadline);

@@ -10,7 +10,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits::HOST_LEN_BYTES_MAX;
-use ipfs_kit_core::member::{Liveness, Member, RaftStanding};
+use ipfs_kit_core::member::{Liveness, Member, RaftStanding, Role};
 use ipfs_kit_core::ops::{
     self, Handles, HostRequest, MemberProgram, NodeInfo, NodeList, NodeRemoved, NodeRequest,
     Nothing, ProgramList,
@@ -133,12 +133,24 @@ pub(crate) async fn out_of_raft(ctx: &Context, node: NodeId) -> Result<(), Failu
     };
     let out = tokio::time::timeout(LEAVE_RAFT_WITHIN, consensus.until(is_out)).await;
     out.unwrap_or_else(|_| {
-        let message =
-            format!("{node} could not leave raft: no safe membership change was possible");
-        Err(failure(Code::Timeout, message).hint(
-            "a majority of the other masters must be up, and any promotion must finish first; \
-             see `node.ls`",
-        ))
+        // No live voter is demoted while a master lacks its vote.
+        let promoted = consensus.state.read(|state| {
+            let is_pending = |it: &&Member| {
+                it.id != node && it.spec.role == Role::Master && it.raft != RaftStanding::Voter
+            };
+            state.members().values().find(is_pending).map(Member::label)
+        });
+        let (reason, hint) = match promoted {
+            Some(member) => (
+                format!("{member} is a master that does not vote yet"),
+                "`status` on that member and its log say why; fix that, or demote it first",
+            ),
+            None => (
+                "no safe membership change was possible".to_owned(),
+                "a majority of the masters that stay must be up; demote one at a time, and see `node.ls`",
+            ),
+        };
+        Err(failure(Code::Timeout, format!("{node} could not leave raft: {reason}")).hint(hint))
     })
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, voters};
+use super::harness::{Node, Place, eventually, spawn_kit, voters};
 
 /// Three masters that all vote.
 pub async fn masters(place: &Place) -> [Node; 3] {
@@ -72,4 +72,29 @@ async fn a_master_whose_disk_is_gone_is_taken_out_and_made_anew() {
     // It counts: another one may go.
     second.kill().await;
     again.works("written by two of three").await;
+}
+
+#[tokio::test]
+async fn a_stuck_promotion_is_named_until_it_can_finish() {
+    let place = Place::new();
+    let master = place.master("m1").await;
+    let _second = place.member("m2", &master, "master").await;
+    let worker = place.worker("w", &master).await;
+    master.until(&["node", "ls"], |list| voters(list) == 2).await;
+    // The worker cannot store its new role, as on a full disk.
+    let obstacle = worker.folder.join("role.tmp");
+    assert!(eventually(async || std::fs::create_dir(&obstacle).is_ok()).await);
+    let log = place.path("promote.log");
+    let mut promote = spawn_kit(&master.folder, &["--yes", "node", "promote", "w"]);
+    promote.stdout(std::process::Stdio::null()).stderr(std::fs::File::create(&log).unwrap());
+    let mut promote = promote.spawn().unwrap();
+    master.until(&["node", "show", "w"], |it| it["raft"] == "learner").await;
+
+    let refused = master.run(&["--yes", "node", "demote", "m2"]).await;
+    assert!(refused.stderr.contains("(w) is a master that does not vote yet"), "{refused:?}");
+    let said = || std::fs::read_to_string(&log).unwrap();
+    assert!(eventually(async || said().contains("its disk may be full")).await, "{}", said());
+    std::fs::remove_dir(&obstacle).unwrap();
+    master.until(&["node", "ls"], |list| voters(list) == 3).await;
+    assert!(promote.wait().await.unwrap().success(), "{}", said());
 }
