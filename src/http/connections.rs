@@ -30,7 +30,7 @@ use hyper_util::service::TowerToHyperService;
 use ipfs_kit_client::connection::Connection;
 use ipfs_kit_interface::Failure;
 use ipfs_kit_model::error_code::Code;
-use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -40,6 +40,7 @@ use super::held::held;
 use super::listener::Listener;
 use super::probes;
 use super::proxy::Remote;
+use super::slots::{Bearer, Slot};
 
 mod head;
 mod transport;
@@ -159,6 +160,7 @@ async fn attend(
         request.extensions_mut().insert(remote);
         let (turn, heads, work) = (seat.turn(), heads.clone(), Arc::clone(&work));
         let is_probe = probes::is_probe(request.uri().path());
+        let bearer = Bearer::of(request.headers());
         let answer = match heads.refusal(&request) {
             Some(reason) => Err(refused(reason)),
             None => Ok(handler(request.map(Body::new))),
@@ -167,7 +169,7 @@ async fn attend(
             let (place, response): (_, Response) = match answer {
                 Err(refusal) => (None, refusal),
                 Ok(answer) if is_probe => (None, answer.await),
-                Ok(answer) => match work.begin().await {
+                Ok(answer) => match work.begin(bearer).await {
                     Some(place) => (Some(place), answer.await),
                     None => (None, work.busy()),
                 },
@@ -361,7 +363,7 @@ impl Drop for Turn {
 struct Answered {
     heads: Heads,
     _turn: Turn,
-    _place: Option<OwnedSemaphorePermit>,
+    _place: Option<Slot>,
 }
 
 impl Drop for Answered {

@@ -29,6 +29,7 @@ mod probes;
 pub mod process;
 pub mod proxy;
 pub mod range;
+pub mod slots;
 mod socket;
 pub mod tar_source;
 pub mod tar_writer;

@@ -1,4 +1,5 @@
-//! Limits of a public listener: requests in total and for each client, and bandwidth. It also counts and logs them.
+//! Limits of a public listener: requests in total, for each client and for each token, and bandwidth. It also counts
+//! and logs them.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -18,6 +19,7 @@ use tokio::time::{Instant, Sleep};
 
 use super::listener_meter::ListenerMeter;
 use super::proxy::Client;
+use super::slots::{Bearer, Slot, Slots};
 
 #[cfg(test)]
 mod tests;
@@ -58,6 +60,8 @@ struct Shared {
     meter: ListenerMeter,
     since: Instant,
     used: Mutex<Used>,
+    /// Only for requests with a named token.
+    of_tokens: Slots,
 }
 
 struct Used {
@@ -87,12 +91,18 @@ impl Shared {
     }
 
     /// Takes a slot, or says which limit is reached.
-    fn admit(&self, client: Option<IpAddr>) -> Result<(), &'static str> {
+    fn admit(
+        &self,
+        client: Option<IpAddr>,
+        bearer: Option<Bearer>,
+    ) -> Result<Option<Slot>, &'static str> {
         let (limits, second, mut used) =
             (&self.limits, self.since.elapsed().as_secs(), self.used());
         if used.requests >= limits.requests {
             return Err("the server has too many requests in progress");
         }
+        let crowded = "this token has too many requests in progress";
+        let share = bearer.map(|_| self.of_tokens.try_take(bearer).ok_or(crowded)).transpose()?;
         if used.clients.len() >= CLIENTS_MAX.max(2 * limits.requests) {
             used.clients.retain(|_, client| client.requests > 0);
         }
@@ -109,7 +119,7 @@ impl Shared {
         }
         (client.requests, client.started) = (client.requests + 1, client.started + 1);
         used.requests += 1;
-        Ok(())
+        Ok(share)
     }
 
     /// Books bytes, and says how long they have to wait.
@@ -128,7 +138,8 @@ impl Limiter {
             clients: BTreeMap::new(),
             bandwidth: Throttle::new(limits.bandwidth),
         };
-        Self(Arc::new(Shared { limits, meter, since: Instant::now(), used: Mutex::new(used) }))
+        let (used, of_tokens) = (Mutex::new(used), Slots::new(limits.requests));
+        Self(Arc::new(Shared { limits, meter, since: Instant::now(), used, of_tokens }))
     }
 
     /// Runs `answer` within the limits, or responds with 429.
@@ -138,12 +149,15 @@ impl Limiter {
         client: &Client<'_>,
         answer: impl Future<Output = Response>,
     ) -> Response {
-        let admitted = self.0.admit(client.address.map(network_of));
+        let mut _share = None;
+        let admitted = self.0.admit(client.address.map(network_of), Bearer::of(&head.headers));
+        let admitted = admitted.map(|share| _share = share);
         self.0.meter.in_flight.inc();
         let mut visit = Visit {
             shared: Arc::clone(&self.0),
             client: client.address,
             has_slot: admitted.is_ok(),
+            _share,
             logged: self
                 .0
                 .limits
@@ -172,6 +186,7 @@ struct Visit {
     shared: Arc<Shared>,
     client: Option<IpAddr>,
     has_slot: bool,
+    _share: Option<Slot>,
     logged: Option<(Method, String, Uri)>,
     begun: Instant,
     /// 0 if the client left before the response began.

@@ -19,6 +19,7 @@ use axum::response::{IntoResponse, Response};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::parts::Upload;
+use ipfs_kit_http::slots::Bearer;
 use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, chunked, proxy};
 use ipfs_kit_interface::{Failure, Node};
 use ipfs_kit_model::error_code::Code;
@@ -161,7 +162,8 @@ impl Served {
         let (command, argument) = table::find(head.uri.path())?;
         Access::check_command(head, command.paths[0])?;
         self.access.check_token(head, command.paths[0], &*node).await?;
-        let slot = self.slots.take().await?;
+        let bearer = Bearer::of(&head.headers);
+        let slot = self.slots.take(bearer).await?;
         let query = head.uri.query().unwrap_or_default();
         let call =
             Call::parse(Arc::clone(&self.shared), node, command, argument, query, upload).await?;
@@ -176,6 +178,6 @@ impl Served {
             let reply = if is_buffered { reply.buffered() } else { reply };
             reply.into_response(has_trailers, deadline).await
         };
-        self.slots.hold(slot, command.paths[0], may_wait, answer).await
+        self.slots.hold((slot, bearer), command.paths[0], may_wait, answer).await
     }
 }

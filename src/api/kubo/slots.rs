@@ -1,15 +1,14 @@
 //! Limits the requests in progress. Those that only wait for content are counted apart, so that they block no others.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::Response;
 use http_body_util::BodyExt;
+use ipfs_kit_http::slots::{self, Bearer, Slot};
 use ipfs_kit_interface::Failure;
 use ipfs_kit_model::error_code::Code;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::error::Error;
@@ -24,8 +23,8 @@ const CHANGES: [&str; 6] =
     ["block/rm", "files/cp", "name/publish", "pin/remote/add", "pin/rm", "pin/update"];
 
 pub(crate) struct Slots {
-    working: Arc<Semaphore>,
-    waiting: Arc<Semaphore>,
+    working: slots::Slots,
+    waiting: slots::Slots,
 }
 
 fn busy(what: &str) -> Error {
@@ -36,21 +35,18 @@ fn busy(what: &str) -> Error {
 
 impl Slots {
     pub(crate) fn new(working: usize, waiting: usize) -> Self {
-        Self {
-            working: Arc::new(Semaphore::new(working)),
-            waiting: Arc::new(Semaphore::new(waiting)),
-        }
+        Self { working: slots::Slots::new(working), waiting: slots::Slots::new(waiting) }
     }
 
-    pub(crate) async fn take(&self) -> Result<OwnedSemaphorePermit, Error> {
-        let slot = timeout(QUEUE_TIME, Arc::clone(&self.working).acquire_owned()).await;
-        slot.ok().and_then(Result::ok).ok_or_else(|| busy("in progress"))
+    pub(crate) async fn take(&self, bearer: Option<Bearer>) -> Result<Slot, Error> {
+        let slot = timeout(QUEUE_TIME, self.working.take(bearer)).await;
+        slot.ok().flatten().ok_or_else(|| busy("in progress"))
     }
 
     /// Holds a slot until the response's body ends.
     pub(crate) async fn hold(
         &self,
-        mut slot: OwnedSemaphorePermit,
+        (mut slot, bearer): (Slot, Option<Bearer>),
         command: &str,
         may_wait: bool,
         answer: impl Future<Output = Result<Response, Error>>,
@@ -60,17 +56,17 @@ impl Slots {
             Ok(response) => response?,
             Err(_) if !may_wait => answer.await?,
             Err(_) => {
-                match Arc::clone(&self.waiting).try_acquire_owned() {
-                    Ok(waiting) => slot = waiting,
-                    Err(_) if CHANGES.contains(&command) => {
+                match self.waiting.try_take(bearer) {
+                    Some(waiting) => slot = waiting,
+                    None if CHANGES.contains(&command) => {
                         return answer.await.map(|it| holding(it, slot));
                     }
-                    Err(_) => return Err(busy("that wait for content")),
+                    None => return Err(busy("that wait for content")),
                 }
                 let response = answer.await?;
                 // Downloads read ahead, and so need much more memory.
                 if response.headers().contains_key("x-stream-output") {
-                    slot = self.take().await?;
+                    slot = self.take(bearer).await?;
                 }
                 response
             }
@@ -79,7 +75,7 @@ impl Slots {
     }
 }
 
-fn holding(response: Response, slot: OwnedSemaphorePermit) -> Response {
+fn holding(response: Response, slot: Slot) -> Response {
     let keep = move |error| {
         let _slot = &slot;
         error
