@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::Service;
+use ipfs_kit_content::cid::empty_directory;
 use ipfs_kit_core::access::Secret;
 use ipfs_kit_core::accounts::{self, Accounts, ApiToken, NotAdded, Quota, QuotaUsage, User};
 use ipfs_kit_core::claim::UserId;
@@ -91,13 +92,17 @@ fn user_info(ctx: &Context, user: User) -> Result<UserInfo, Failure> {
 }
 
 fn has_files(ctx: &Context, user: UserId) -> bool {
-    ctx.consensus().state.read(|state| state.files_root(user).is_some())
+    ctx.consensus().state.read(|state| {
+        state.files_root(user).is_some_and(|root| empty_directory(&root.to_cid()).is_none())
+    })
 }
 
 /// The tokens go first and the user's row last, so that an interrupted removal can be repeated.
 async fn remove_user(ctx: &Context, user: UserId, caller: Caller) -> Result<(), Failure> {
+    // The first command may revoke the caller's own token.
+    let caller = Caller { credential: None, ..caller.anew() };
     while read_accounts(ctx, |accounts| accounts.user(user).is_some()).await? {
-        ctx.submit_to_see(Op::RemoveUser { user }, caller.anew()).await?;
+        ctx.submit_to_see(Op::RemoveUser { user }, caller).await?;
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::links::links;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
 
 use crate::causes::with_causes;
@@ -149,6 +150,15 @@ fn unreadable(error: ipfs_kit_store::disk::DiskError) -> TransferError {
 
 fn not_stored(error: PutError) -> TransferError {
     TransferError::Store { full: is_full(&error), reason: error.to_string() }
+}
+
+/// The code of a request whose blocks were not stored.
+pub fn put_code(error: &PutError) -> Code {
+    match error {
+        PutError::Quota { .. } => Code::Quota,
+        _ if error.is_full() => Code::Full,
+        _ => Code::Store,
+    }
 }
 
 /// Whether space is what is missing.

@@ -7,6 +7,7 @@
 
 mod changes;
 mod direct;
+mod files_root;
 mod records;
 mod retained;
 #[cfg(test)]
@@ -28,8 +29,9 @@ use crate::ports::{Executor, WorkLane};
 use crate::shared::Shared;
 use crate::shared::SharedState;
 pub use changes::Changes;
+pub use files_root::FilesRoot;
 use records::{Entry, Table};
-pub use records::{Label, NEVER, WITH_THE_FILES};
+pub use records::{Label, NEVER};
 pub use retained::{SavedAssignments, is_in_view};
 
 const DIR: &str = "holdings";
@@ -150,7 +152,7 @@ impl Holdings {
             inner.table.apply(Entry::assigned(Held { granted: Held::FORMER, ..held }, is_direct));
         }
         for (Held { cid, .. }, is_direct) in inner.table.retained().collect::<Vec<_>>() {
-            inner.table.apply(Entry::recovered(cid, is_direct));
+            inner.table.apply(Entry::recovered(cid, is_direct, NEVER));
         }
         inner.table.retain_former(unchecked);
         inner.rewrite()

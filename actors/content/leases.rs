@@ -45,10 +45,10 @@ pub struct Flight {
 }
 
 impl Flights {
-    /// An import begins; it ends when the flight is dropped.
-    pub fn begin(&self, blocks: &BlockStore) -> Flight {
+    /// An import through an upload handle begins; it ends when the flight is dropped.
+    pub fn begin(&self, blocks: BlockStore) -> Flight {
         self.0.fetch_add(1, Ordering::SeqCst);
-        Flight { flights: self.clone(), blocks: blocks.for_upload() }
+        Flight { flights: self.clone(), blocks }
     }
 
     pub(super) fn is_importing(&self) -> bool {

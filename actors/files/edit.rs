@@ -89,7 +89,7 @@ pub(crate) struct Queued {
 /// Who commits a caller's edits. The leader verifies and records a named token; everybody else acts as this node.
 pub(crate) fn files_caller(ctx: &Context, caller: Caller) -> Caller {
     match caller.credential {
-        Some(Credential::Token(_)) => caller,
+        Some(Credential::Token(_) | Credential::Delegated(_)) => caller,
         Some(Credential::Anonymous) | None => ctx.local_caller(),
     }
 }

@@ -39,8 +39,13 @@ pub(crate) async fn files_head(ctx: &Context, caller: Caller) -> Result<FilesHea
 }
 
 fn release_turn(service: &Files, caller: Caller) -> Result<(), Failure> {
-    let (member, _) = service.ctx.standing(caller)?;
-    service.turns.write(|all| all.values_mut().for_each(|turns| turns.release(member)));
+    let (member, owner) = (service.ctx.standing(caller)?.0, service.ctx.owner(caller)?);
+    // Older members have one turn at a time, and release it without their user's token.
+    let releases_all = caller.credential.is_none() && !service.ctx.level().has(Feature::Delegation);
+    service.turns.write(|all| {
+        let ended = all.iter_mut().filter(|(of, _)| releases_all || **of == owner);
+        ended.for_each(|(_, turns)| turns.release(member));
+    });
     service.turn_released.notify_waiters();
     Ok(())
 }

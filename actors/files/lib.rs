@@ -1,4 +1,4 @@
-//! Mutable files. Each change is an edit in one queue, from which the `files` actor commits batches.
+//! Mutable files. Each change is an edit in its namespace's queue, from which the `files` actor commits batches.
 //!
 //! `writer` does that, `leader` has the steps that it asks of the leader, and `tree` runs the pure tree code over this
 //! node's blocks.

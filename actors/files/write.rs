@@ -8,6 +8,7 @@ use ipfs_kit_actors::api::{Failure, Input, Io, Items};
 use ipfs_kit_content::mfs::{MfsPath, WriteOptions};
 use ipfs_kit_core::ops::{self, FilesChanged, Opens};
 use ipfs_kit_handlers::Caller;
+use ipfs_kit_handlers::quotas::upload_store;
 
 use crate::Files;
 use crate::change::{cid_format, mtime_now};
@@ -38,7 +39,8 @@ async fn write_large(
     mut rest: Items<Bytes>,
     caller: Caller,
 ) -> Result<FilesChanged, Failure> {
-    let snapshot = latest_files(&service.ctx, caller).await?;
+    let mut snapshot = latest_files(&service.ctx, caller).await?;
+    snapshot.workspace.store = upload_store(&service.ctx, caller);
     let (workspace, tree) = (&snapshot.workspace, snapshot.tree(caller.options.shape)?);
     let begun = workspace.run(tree, move |tree, local| tree.begin_write(&path, options, local));
     let mut writer = begun.await?.1?;

@@ -1,28 +1,29 @@
-//! The task that commits this node's edits. Edits of one namespace that arrive during a commit share the next.
+//! The task that commits this node's edits. Edits of one namespace that arrive during a commit share the next, and
+//! namespaces do not wait for each other.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::service::{Runner, Service};
-use ipfs_kit_core::access::Credential;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::Verdict;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, FilesChanged, FilesCommitRequest, FilesHead, Nothing};
 use ipfs_kit_handlers::authentication::authenticate;
 use ipfs_kit_handlers::{Caller, Context, failure};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::Files;
 use crate::edit::{Edit, Queued, files_caller};
 use crate::replicate::{Built, build_root, push_root, replicate_root};
 use crate::tree::{Snapshot, snapshot};
-
-/// Edits in one commit.
-const BATCH_MAX: usize = 256;
 
 /// How long a batch may wait for its turn, and then for its replicas.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -54,64 +55,58 @@ pub(crate) async fn edit_files(
         content,
         reply,
     };
+    service.queues.push(service.ctx.owner(caller)?, queued);
     // Covers the batch before this edit's, and a writer that is not running.
-    let waiting = tokio::time::timeout(4 * WAIT_MAX, async {
-        service.edits.send(queued).await.ok()?;
-        replied.await.ok()
-    });
-    let replied = waiting.await.ok().flatten();
+    let replied = tokio::time::timeout(4 * WAIT_MAX, replied).await.ok().and_then(Result::ok);
     replied.unwrap_or_else(|| Err(uncertain("the writer did not respond")))
 }
 
 async fn commit_edits(service: &Files, runner: &Runner) {
     let mut status = runner.register("commit");
-    let mut queue = service.queue.lock().await;
-    // An edit that was taken from the queue, and belongs to the next batch.
-    let mut next: Option<Queued> = None;
+    let (mut busy, mut commits) = (BTreeSet::new(), FuturesUnordered::new());
     loop {
-        let first = match next.take() {
-            Some(first) => Some(first),
-            None => queue.recv().await,
-        };
-        let Some(first) = first else { return };
-        let credential = first.credential;
-        let mut batch = vec![first];
-        let committed =
-            commit_batch(&service.ctx, credential, &mut batch, &mut next, &mut queue).await;
-        status.record(committed.is_ok());
-        for (at, queued) in batch.into_iter().enumerate() {
-            let result = match &committed {
-                Ok((changed, results)) => results[at].clone().map(|()| changed.clone()),
-                Err(error) => Err(error.clone()),
-            };
-            // The caller may have stopped waiting.
-            let _ = queued.reply.send(result);
+        for owner in service.queues.owners().into_iter().filter(|owner| busy.insert(*owner)) {
+            commits.push(async move { (owner, commit_next(service, owner).await) });
+        }
+        tokio::select! {
+            biased;
+            Some((owner, is_committed)) = commits.next() => {
+                busy.remove(&owner);
+                status.record(is_committed);
+            }
+            () = service.queues.added.notified() => {}
         }
     }
 }
 
+/// Commits one batch of a namespace, and replies to its edits.
+async fn commit_next(service: &Files, owner: Owner) -> bool {
+    let mut batch = Vec::new();
+    let committed = commit_batch(service, owner, &mut batch).await;
+    for (at, queued) in batch.into_iter().enumerate() {
+        let result = match &committed {
+            Ok((changed, results)) => results[at].clone().map(|()| changed.clone()),
+            Err(error) => Err(error.clone()),
+        };
+        // The caller may have stopped waiting.
+        let _ = queued.reply.send(result);
+    }
+    committed.is_ok()
+}
+
 async fn commit_batch(
-    ctx: &Context,
-    credential: Option<Credential>,
+    Files { ctx, queues, .. }: &Files,
+    owner: Owner,
     batch: &mut Vec<Queued>,
-    next: &mut Option<Queued>,
-    queue: &mut mpsc::Receiver<Queued>,
 ) -> Result<Committed, Failure> {
+    queues.fill(owner, batch, |batch, _| batch.is_empty());
+    let (credential, offer) = batch.first().map_or((None, None), |it| (it.credential, it.offer));
     let node = ctx.local_caller();
     let caller = authenticate(ctx, credential.map_or(node, |it| node.presenting(it)))?;
-    let (until, offer) = (Instant::now() + WAIT_MAX, batch.first().and_then(|it| it.offer));
+    let until = Instant::now() + WAIT_MAX;
     while Instant::now() < until {
         // Before the root is read, so that it is current for every edit of the batch.
-        while batch.len() < BATCH_MAX
-            && next.is_none()
-            && let Ok(queued) = queue.try_recv()
-        {
-            if queued.credential == credential && queued.offer == offer {
-                batch.push(queued);
-            } else {
-                *next = Some(queued);
-            }
-        }
+        queues.fill(owner, batch, |_, next| next.credential == credential && next.offer == offer);
         let Some(head) = ctx.ask_for::<ops::FilesTurn>(Nothing {}, caller).await?.head else {
             continue;
         };
@@ -122,7 +117,7 @@ async fn commit_batch(
             Ok(None) if offer.is_some() => break,
             Ok(None) => {}
             Err(error) => {
-                end_turn(ctx).await;
+                end_turn(ctx, caller).await;
                 return Err(error);
             }
         }
@@ -131,8 +126,8 @@ async fn commit_batch(
         .hint("nothing was changed; try again"))
 }
 
-async fn end_turn(ctx: &Context) {
-    if let Err(reason) = ctx.ask::<ops::FilesRelease>(Nothing {}).await {
+async fn end_turn(ctx: &Context, caller: Caller) {
+    if let Err(reason) = ctx.ask_for::<ops::FilesRelease>(Nothing {}, caller.anew()).await {
         tracing::debug!(?reason, "the turn to commit mutable files will time out");
     }
 }
@@ -152,7 +147,7 @@ async fn attempt_commit(
     let (root, revision) = (Cid::from(built.root.root()), snapshot.head.namespace.revision());
     if built.root.root() == snapshot.root.root() {
         let is_current = is_current(ctx, &snapshot.head, caller).await?;
-        end_turn(ctx).await;
+        end_turn(ctx, caller).await;
         return Ok(is_current.then_some((FilesChanged { root, revision }, built.results)));
     }
     if !commit_replicated(ctx, &snapshot.head, &built, caller).await? {

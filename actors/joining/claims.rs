@@ -39,8 +39,8 @@ pub(crate) async fn add_pins(
         let request = PinsAddRequest { pins: batch.iter().map(|(_, it)| it.1.clone()).collect() };
         let added = match caller.principal.user() {
             // Not forwarded: without a token, another member would make them the cluster's claims.
-            Some(_) => pins_add(ctx, request, caller).await?,
-            None => ctx.ask_for::<ops::PinsAdd>(request, caller).await?,
+            Some(_) if caller.credential.is_none() => pins_add(ctx, request, caller).await?,
+            _ => ctx.ask_for::<ops::PinsAdd>(request, caller).await?,
         };
         // After a retry, the response may describe a command that was never run, because an earlier one had its ID.
         offers.resolve().await?;

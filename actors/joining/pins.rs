@@ -7,22 +7,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::holdings::{Label, NEVER};
+use ipfs_kit_actors::content::holdings::{FilesRoot, Label, NEVER};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
-use ipfs_kit_core::claim::{Claim, Owner, Source, joining};
+use ipfs_kit_core::claim::{Claim, Owner, Source, UserId, joining};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::member::Member;
+use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_files::import::bring_files;
 use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{former_accounts, former_rows, remove_former_rows};
-use ipfs_kit_handlers::{Context, failure};
+use ipfs_kit_handlers::{Caller, Context, failure};
 use ipfs_kit_names::follows::bring_follows;
 use ipfs_kit_names::records::bring_names;
 use tokio::time::Instant;
@@ -112,8 +112,16 @@ async fn bring_once(
             .map_err(|reason| failure(Code::Busy, reason))?;
         let Some((last, _)) = own.last() else { break };
         after = Some(last.clone());
-        let own = BTreeMap::from_iter(own);
-        for (cid, taken) in offer(ctx, cluster, own, &BTreeMap::new()).await? {
+        let mut by_user = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for (cid, label) in own {
+            by_user.entry(recovered_user(ctx, &label).await?).or_default().insert(cid, label);
+        }
+        let mut answers = Vec::new();
+        for (user, own) in by_user {
+            let caller = user.map_or_else(|| ctx.local_caller(), |_| ctx.caller_for(user));
+            answers.extend(offer(ctx, cluster, own, &BTreeMap::new(), caller).await?);
+        }
+        for (cid, taken) in answers {
             match taken {
                 Ok(()) => ctx
                     .holdings
@@ -132,6 +140,19 @@ async fn bring_once(
     let (rules, names) = (rules.offer(ctx).await.err(), offer_names(ctx).await.err());
     let follows = offer_follows(ctx).await.err();
     Ok([users, refused, claims, files, rules, names, follows].into_iter().flatten().collect())
+}
+
+/// The user whose files a recovered root held. One who was added since the restore may have that number by chance.
+async fn recovered_user(ctx: &Context, label: &Label) -> Result<Option<UserId>, Failure> {
+    let user = FilesRoot::user_in(&label.metadata).filter(|_| label.source() == Source::Recovered);
+    let Some(user) = user else { return Ok(None) };
+    let (index, epoch) = ctx.view().read(|view| (view.index(), view.epoch()));
+    let role = ctx.standing(ctx.local_caller())?.1;
+    if index == 0 {
+        return Err(failure(Code::NotReady, "the cluster's users are not known here yet".into()));
+    }
+    let user = ctx.known_accounts(|accounts| accounts.user(user));
+    Ok(user.filter(|it| it.created_ms < epoch && role != Role::Leecher).map(|it| it.id))
 }
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.
@@ -153,7 +174,7 @@ async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
             claims.iter().map(|(root, claim)| (root.clone(), label_of(ctx, claim).0)).collect(),
             Vec::new(),
         );
-        for (root, answer) in offer(ctx, cluster, own, &claims).await? {
+        for (root, answer) in offer(ctx, cluster, own, &claims, ctx.local_caller()).await? {
             taken.extend(claims.remove_entry(&root).filter(|_| answer.is_ok()));
             result = result.and(answer);
         }
@@ -167,10 +188,11 @@ async fn offer(
     cluster: &Cluster,
     own: BTreeMap<Cid, Label>,
     former: &BTreeMap<Cid, Claim>,
+    caller: Caller,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
     let direct = own.iter().filter(|(_, label)| direct::is_direct(&label.metadata));
     let direct: BTreeSet<Cid> = direct.map(|(cid, _)| cid.clone()).collect();
-    let answers = claim_each(ctx, cluster, own, former).await?;
+    let answers = claim_each(ctx, cluster, own, former, caller).await?;
     // Refused pins keep their blocks themselves. A lease for each attempt would fill the table.
     let taken = answers.iter().filter(|(_, answer)| answer.is_ok());
     keep_present(ctx, taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect()).await?;
@@ -183,6 +205,7 @@ async fn claim_each(
     cluster: &Cluster,
     own: BTreeMap<Cid, Label>,
     former: &BTreeMap<Cid, Claim>,
+    caller: Caller,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
     let pins = own.keys().map(|cid| CidRequest { cid: cid.clone() }).collect();
     let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins }).await?;
@@ -207,7 +230,7 @@ async fn claim_each(
             }
             Line::Done(_) => {
                 let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
-                let claims = ctx.ask::<ops::PinClaims>(request).await;
+                let claims = ctx.ask_for::<ops::PinClaims>(request, caller).await;
                 let pin = request_of(ctx, cluster, cid.clone(), label).await;
                 match claims.map(|claims| joining::beside(pin, since_ms, &claims, cluster.node)) {
                     Ok(Some(pin)) => pins.push(pin),
@@ -226,7 +249,7 @@ async fn claim_each(
     let cids: Vec<Cid> = pins.iter().map(|pin| pin.cid.clone()).collect();
     let key = |root: &Cid| former.get(root).map(|claim| offer_key(root, claim));
     let pins = pins.into_iter().map(|pin| (key(&pin.cid), pin)).collect();
-    let results = add_pins(ctx, pins, ctx.local_caller()).await?;
+    let results = add_pins(ctx, pins, caller).await?;
     answers.extend(cids.into_iter().zip(results));
     Ok(answers)
 }

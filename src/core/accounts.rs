@@ -193,6 +193,11 @@ impl<'a> Accounts<'a> {
         self.0.head(TableId::ACCOUNTS).revision == 0
     }
 
+    /// Whether a user was ever added.
+    pub fn has_had_users(self) -> bool {
+        self.last_user() > 0
+    }
+
     /// The writes that reserve the numbers of these users in a cluster that has none yet.
     pub fn reserve_in_new_cluster(self) -> Vec<Write> {
         let serial = Write { expected: Some(0), ..put(SERIAL.to_owned(), &self.last_user()) };

@@ -6,7 +6,7 @@
 
 pub use ipfs_kit_model::files::*;
 
-use crate::claim::Owner;
+use crate::claim::{Owner, UserId};
 use crate::codec::{self, Kind};
 use crate::limits;
 use crate::records::{Records, TableId};
@@ -47,6 +47,11 @@ pub fn key(owner: Owner) -> String {
 /// The name of the claims on an owner's committed roots.
 pub fn root_claim(owner: Owner) -> String {
     root_claim_of(&key(owner))
+}
+
+/// The named user whose row has this key. It may be followed by [`SET_ASIDE`].
+pub fn user_of(key: &str) -> Option<UserId> {
+    key.split(SET_ASIDE).next()?.strip_prefix('u')?.parse().ok().map(UserId)
 }
 
 /// [`root_claim`] by the key of the owner's row.

@@ -35,7 +35,8 @@ use crate::import_pins::{ImportPins, Kept};
 use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
-use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure};
+use crate::quotas::{max_bytes, upload_store};
+use crate::refusals::{DISK_FAILED, OVER_QUOTA, busy, check_reserved, lease_failure};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
 use crate::{Caller, Context, failure};
@@ -97,7 +98,7 @@ pub(crate) async fn import(
             .map_err(|refusal| refusal_failure(&refusal))?;
         check_remotes_of_add(ctx, &options.metadata).await?;
     }
-    let flight = ctx.flights.begin(&ctx.blocks);
+    let flight = ctx.flights.begin(upload_store(ctx, caller));
     let import = Import { source, blocks: flight.blocks(), plan, events: events.clone() };
     let imported = ctx.ipfs.ask_within(import, IMPORT_DEADLINE).await;
     let imported = imported.map_err(|e| busy(&e))?.map_err(|error| import_failure(&error))?;
@@ -141,7 +142,7 @@ pub(crate) async fn keep(
     ImportPins { pins: mut wishes, ack, flight, events, caller }: ImportPins<'_>,
 ) -> Result<Vec<Kept>, Failure> {
     let is_archived = |wish: &PinAddRequest| wish.replicas_max.or(wish.replicas_min) == Some(0);
-    wishes.iter_mut().for_each(|wish| wish.origin = Some(ctx.cluster.node));
+    state_origins_and_sizes(ctx, &mut wishes, caller).await?;
     let mut pushed = match &wishes[..] {
         [wish] if ack == Ack::Replicated && !is_archived(wish) => {
             push_pin(ctx, wish, caller).await?
@@ -171,7 +172,7 @@ pub(crate) async fn keep(
     for wish in &wishes {
         leases.push(lease(ctx, &wish.cid).await?);
     }
-    let mut pins = Vec::new();
+    let (roots, mut pins) = (Vec::from_iter(wishes.iter().map(|it| it.cid.clone())), Vec::new());
     for wish in wishes {
         // Before the first copies can be there.
         let news = ctx.cluster.pin_news.wait_for(&wish.cid);
@@ -184,7 +185,13 @@ pub(crate) async fn keep(
         let is_archived = is_archived(&wish);
         let pin = match pushed.take() {
             Some(pin) => pin,
-            None => put_claim(ctx, wish, caller).await?,
+            None => match put_claim(ctx, wish, caller).await {
+                Err(error) if error.code == Code::Quota || error.code == Code::Unauthorised => {
+                    release_unpinned(ctx, roots.into_iter().zip(leases).skip(pins.len())).await;
+                    return Err(error);
+                }
+                pin => pin?,
+            },
         };
         claim.news.knows(pin.revision);
         // A slow listener misses a step, not the result.
@@ -203,6 +210,22 @@ pub(crate) async fn keep(
         kept.push(one);
     }
     Ok(kept)
+}
+
+/// A quota needs the size also of content that is not UnixFS.
+async fn state_origins_and_sizes(
+    ctx: &Context,
+    pins: &mut [PinAddRequest],
+    caller: Caller,
+) -> Result<(), Failure> {
+    for pin in pins {
+        pin.origin = Some(ctx.cluster.node);
+        if pin.size_bytes.is_none() && max_bytes(ctx, caller).is_some() {
+            let root = CidRequest { cid: pin.cid.clone() };
+            pin.size_bytes = Some(ctx.ask::<ops::DagStat>(root).await?.size_bytes);
+        }
+    }
+    Ok(())
 }
 
 /// Waits for the replicas that `ack` asks for, and ends the lease if the pin can do without it.
@@ -361,6 +384,16 @@ async fn release(ctx: &Context, lease: LeaseId) {
     }
 }
 
+/// A refusal may answer the repetition of a command that took effect, so only a look tells that there is no pin.
+async fn release_unpinned(ctx: &Context, leases: impl Iterator<Item = (Cid, LeaseId)>) {
+    for (cid, lease) in leases {
+        let pin = ctx.ask::<ops::PinStatus>(CidRequest { cid }).await;
+        if pin.is_err_and(|error| error.code == Code::NotFound) {
+            release(ctx, lease).await;
+        }
+    }
+}
+
 /// A claim whose copies are waited for.
 pub struct Awaited {
     pub owner: Owner,
@@ -427,6 +460,9 @@ pub(crate) fn import_failure(error: &ImportError) -> Failure {
             "unpin something, free disk space, or change storage.max or \
                  storage.reserve; nothing was pinned",
         ),
+        ImportError::Store { code: Code::Quota, reason } => {
+            failure(Code::Quota, reason.clone()).hint(OVER_QUOTA)
+        }
         ImportError::Store { code, .. } => failure(*code, message).hint(DISK_FAILED),
         ImportError::Cancelled => failure(Code::Cancelled, message),
     }

@@ -5,7 +5,8 @@ use ipfs_kit_core::access::{Credential, Need, Principal, Scope};
 use ipfs_kit_core::accounts::Invalid;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing};
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing, Operation};
 
 use crate::joining::former_accounts;
 use crate::{Caller, Context, failure};
@@ -15,6 +16,13 @@ pub fn authenticate(ctx: &Context, caller: Caller) -> Result<Caller, Failure> {
     let principal = match caller.credential {
         None => Principal::Operator,
         Some(Credential::Anonymous) => Principal::Anonymous,
+        Some(Credential::Delegated(user)) => {
+            if ctx.standing(caller)?.1 == Role::Leecher {
+                let message = "a leecher cannot act for a user without a token".into();
+                return Err(failure(Code::NotPermitted, message));
+            }
+            Principal::delegated(user)
+        }
         Some(Credential::Token(secret)) => {
             let now_ms = ctx.clock.wall_ms();
             let verified = ctx.known_accounts(|accounts| accounts.verify(&secret, now_ms));
@@ -66,7 +74,10 @@ pub async fn authorise_forwarded(
             authenticate(ctx, caller)?
         }
     };
-    check_need(verified, need, name)
+    // The lists of a task are pinned for whoever submits it. Its results could hold the same bytes.
+    let is_list = [ops::PinAdd::NAME, ops::PinPush::NAME].contains(&name)
+        && verified.principal.has(Scope::Tasks);
+    check_need(verified, if is_list { Need::Tasks } else { need }, name)
 }
 
 fn check_need(caller: Caller, need: Need, name: &str) -> Result<Caller, Failure> {

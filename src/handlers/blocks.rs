@@ -86,7 +86,15 @@ impl Handles<ops::StoreGc, Caller> for Context {
 }
 
 impl Handles<ops::StoreLs, Caller> for Context {
-    async fn handle(&self, request: BlockPageRequest, _: Caller) -> Result<BlockPage, Failure> {
+    async fn handle(
+        &self,
+        request: BlockPageRequest,
+        caller: Caller,
+    ) -> Result<BlockPage, Failure> {
+        // Blocks have no owners, and those of a removed user stay until they are collected.
+        if self.known_accounts(|accounts| accounts.has_had_users()) {
+            caller.check_scope(Scope::Admin, "list the blocks of a node that has named users")?;
+        }
         let blocks = self.blocks.clone();
         let after = request.after.map(|cid| Key::from(cid.to_cid()));
         let list = move || blocks.page(after, PAGE_BLOCKS);

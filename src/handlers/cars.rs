@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::fetched::{checked_block, is_full};
+use ipfs_kit_actors::content::fetched::{checked_block, put_code};
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader};
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -29,7 +29,8 @@ use crate::content::kind_and_size;
 use crate::content::{blocks_of, read_failure};
 use crate::fetching::inspect_dag;
 use crate::import_pins::ImportPins;
-use crate::refusals::{DISK_FAILED, DISK_FULL, stopping, walk_failure};
+use crate::quotas::upload_store;
+use crate::refusals::{DISK_FAILED, DISK_FULL, OVER_QUOTA, stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
 /// Bytes of a CAR that go out together.
@@ -60,7 +61,7 @@ pub async fn import_car(
 ) -> Result<CarImported, Failure> {
     ctx.holders
         .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
-    let flight = ctx.flights.begin(&ctx.blocks);
+    let flight = ctx.flights.begin(upload_store(ctx, caller));
     let (blocks, told) = (flight.blocks(), events.clone());
     let (pins_roots, until_ms) = (options.pin_roots, grace_ends_ms(ctx));
     let job = move || take_in(car, &blocks, &told, pins_roots, until_ms);
@@ -249,10 +250,13 @@ fn keep_unpinned(
 
 pub fn put_failure(error: &PutError) -> Failure {
     let message = format!("can't store blocks: {error}");
-    if is_full(error) {
-        return failure(Code::Full, message).hint(DISK_FULL);
-    }
-    failure(Code::Store, message).hint(DISK_FAILED)
+    let code = put_code(error);
+    let hint = match code {
+        Code::Full => DISK_FULL,
+        Code::Quota => OVER_QUOTA,
+        _ => DISK_FAILED,
+    };
+    failure(code, message).hint(hint)
 }
 
 fn car_failure(error: &CarError) -> Failure {

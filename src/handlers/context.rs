@@ -16,15 +16,15 @@ use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::Cid as BlockCid;
-use ipfs_kit_core::access::Principal;
+use ipfs_kit_core::access::{Credential, Principal};
 use ipfs_kit_core::accounts::Accounts;
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::{Owner, UserId};
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::command::{Author, Command, Measured, Op, Outcome};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::level::Level;
+use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     self, Announcing, CidRequest, Erased, Operation, PinAddRequest, undeclared,
@@ -35,6 +35,7 @@ use ipfs_kit_core::state::ClusterState;
 use tokio::sync::{Mutex, OnceCell, RwLock};
 use tokio::time::Instant;
 
+use crate::authentication::authenticate;
 use crate::denylist::Built;
 use crate::import_pins::{ImportPins, Kept};
 use crate::refusals::{WITHIN, busy, commit_failure, not_leader, stopping};
@@ -186,6 +187,10 @@ impl Context {
     /// its own users; other members ask the next leader themselves, so that nothing that they have given up here
     /// takes effect when they have long been answered elsewhere.
     pub async fn submit(&self, op: Op, caller: Caller) -> Result<Outcome, Failure> {
+        // A request may have taken hours, and its token may have been revoked meanwhile.
+        if let Some(Credential::Token(_)) = caller.credential {
+            authenticate(self, caller)?;
+        }
         let cluster = &self.cluster;
         let attributed = |op: Op| match self.author(caller) {
             Some(author) => op.attributed_to(author),
@@ -299,8 +304,8 @@ impl Context {
 
     /// Who the caller is, if it has presented a named token. These exist only where `Feature::Users` does.
     pub(crate) fn author(&self, caller: Caller) -> Option<Author> {
-        // Without a credential, it is this node that acts for a user.
-        let (user, token) = caller.credential.map(|_| self.names_of(caller))?;
+        let Some(Credential::Token(_)) = caller.credential else { return None };
+        let (user, token) = self.names_of(caller);
         Some(Author { node: Some(caller.member), user, token: token? })
     }
 
@@ -336,6 +341,16 @@ impl Context {
             principal: Principal::Operator,
             options: CallOptions::default(),
         }
+    }
+
+    /// This master or worker acting for a user, or for itself while the cluster version does not allow that.
+    pub fn caller_for(&self, user: Option<UserId>) -> Caller {
+        let node = self.local_caller();
+        if !self.level().has(Feature::Delegation) {
+            return node;
+        }
+        let credential = Some(Credential::Delegated(user));
+        Caller { credential, principal: Principal::delegated(user), ..node }
     }
 
     /// The caller's node, and the role that the cluster has given it, whatever it says of itself.

@@ -26,6 +26,7 @@ use crate::content::{blocks_of, read_failure, unstored_blocks};
 use crate::fetching::inspect_dag;
 use crate::import_pins::ImportPins;
 use crate::paths::{immutable_path, split_path};
+use crate::quotas::upload_store;
 use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
@@ -73,7 +74,7 @@ pub async fn put(
     let cid = hashed_cid(codec, hash, &block);
     // A block that is not of its codec could neither be read nor copied.
     links(&cid, &block).map_err(|error| wrong_codec(&with_causes(&error)))?;
-    let flight = ctx.flights.begin(&ctx.blocks);
+    let flight = ctx.flights.begin(upload_store(ctx, caller));
     let size_bytes = block.len() as u64;
     let (blocks, verified) = (flight.blocks(), checked_block(cid, block));
     let until_ms = grace_ends_ms(ctx).filter(|_| !options.pin && !options.lease);

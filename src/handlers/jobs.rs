@@ -14,6 +14,7 @@ use futures_util::FutureExt;
 use ipfs_kit_actors::api::{AddOptions, Failure, ImportSource};
 use ipfs_kit_actors::ports::jobs::{JobControl, Launch, Program};
 use ipfs_kit_actors::tasks::runner::Job;
+use ipfs_kit_core::access::task_owner;
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Class, Code, Reason};
 use ipfs_kit_core::id::Cid;
@@ -24,11 +25,11 @@ use ipfs_kit_core::task::messages::{Ending, Work};
 use ipfs_kit_core::task::shared_claim_name;
 use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
 
-use crate::Context;
 use crate::adding::{import, keep_imported};
 use crate::jobs::in_node::run_in_node;
 use crate::jobs::inputs::fill_folder;
 use crate::small_files::{OneFile, load_list, read_small, store, unwatched};
+use crate::{Caller, Context};
 
 /// How long the log of a job that was stopped may take to be stored: somebody may wait to start it again.
 const LAST_LOG_WITHIN: Duration = Duration::from_secs(2);
@@ -38,7 +39,8 @@ type Output = Option<Box<dyn ImportSource>>;
 
 /// Whose fault a failed operation is. A missing block may be on a member that comes back.
 fn classed(failure: Failure) -> JobFailure {
-    let is_content = [Code::Content, Code::NotUnixfs].iter().any(|code| failure.code == *code);
+    let is_content =
+        [Code::Content, Code::NotUnixfs, Code::Quota].iter().any(|code| failure.code == *code);
     let is_users = is_content
         || failure.reason == Some(Reason::NoSuchPath)
         || matches!(failure.code.class(), Class::Usage | Class::Role);
@@ -101,6 +103,11 @@ fn stopped() -> JobFailure {
         FailureClass::NodeLost,
         "the job was stopped: it was cancelled or its lease expired",
     )
+}
+
+/// For whom a job reads its inputs and claims its outputs.
+fn job_caller(ctx: &Context, work: &Work) -> Caller {
+    ctx.caller_for(task_owner(&work.spec.schedule.namespace).user())
 }
 
 /// How what a job has made is claimed, under a name that tasks share: any number of them may print the same.
@@ -167,12 +174,13 @@ async fn store_result(
     output: Box<dyn ImportSource>,
 ) -> Result<Cid, Failure> {
     let (item, mut options) = (work.lease.item, claimed(work, "result"));
+    let caller = job_caller(ctx, work);
     unwatched(|events| async move {
-        let (imported, flight) = import(ctx, output, &options, &events, ctx.local_caller()).await?;
+        let (imported, flight) = import(ctx, output, &options, &events, caller).await?;
         if work.spec.last_item().is_none_or(|last| last == item.number) {
             options = result_claim(ctx, work, &imported.root).await?;
         }
-        keep_imported(ctx, &imported, flight, &options, &events, ctx.local_caller()).await
+        keep_imported(ctx, &imported, flight, &options, &events, caller).await
     })
     .await
     .map(|added| added.root)
@@ -224,7 +232,8 @@ async fn store_log(ctx: &Context, job: &Job, ending: &mut Ending) {
         return;
     }
     (job.publishing)();
-    let store = store(ctx, Box::new(OneFile { name: "", bytes }), claimed(&job.work, "log"));
+    let (options, caller) = (claimed(&job.work, "log"), job_caller(ctx, &job.work));
+    let store = store(ctx, Box::new(OneFile { name: "", bytes }), options, caller);
     match unless_given_up(&job.control, &job.work.spec, store).await {
         Ok(log) => ending.log = Some(log),
         Err(failure) => lose_log(ending, &failure),

@@ -16,8 +16,8 @@ use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{codec, limits, query};
 
 use crate::deny::check_not_denied;
-use crate::pins::{passed_over, pin_command, plan_upsert};
-use crate::quotas::{limiting_leecher, measure_for_caller};
+use crate::pins::{Claimant, passed_over, pin_command, plan_upsert};
+use crate::quotas::measure_for_caller;
 use crate::refusals::{NOT_LEADER, not_leader, not_pinned};
 use crate::{Caller, Context, failure};
 
@@ -43,7 +43,7 @@ pub async fn pins_add(
     let cluster = &ctx.cluster;
     let member = caller.member;
     measure_for_caller(ctx, caller).await;
-    let (leecher, owner) = (limiting_leecher(ctx, caller)?, ctx.owner(caller)?);
+    let claimant = Claimant::of(ctx, caller)?;
     let _place = cluster.right_of_way.queue(member, request.pins.len()).await;
     let _time_base = ctx.time_base.read().await;
     let mut items: Vec<Option<Line<PinCommitted>>> = Vec::new();
@@ -63,7 +63,7 @@ pub async fn pins_add(
             let mut fleet = avoid.fleet(state);
             let place = |(at, request)| {
                 let planned =
-                    plan_upsert(ctx, request, (owner, leecher), (state, &fleet), (now_ms, &avoid));
+                    plan_upsert(ctx, request, claimant, (state, &fleet), (now_ms, &avoid));
                 if let Ok(placed) = planned.as_ref().map(|it| &it.claim.placed) {
                     placed.holders.iter().for_each(|it| fleet.count(*it, placed.spec.size_bytes));
                 }

@@ -14,7 +14,7 @@ use ipfs_kit_actors::pins::follow::{RootAssigned, RootAwaited};
 use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::planted::Bug;
-use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::access::{Credential, Visibility};
 use ipfs_kit_core::claim::{Claim, Owner, Source, Which};
 use ipfs_kit_core::command::{Op, Outcome, Placed, PlacedClaim, Upsert};
 use ipfs_kit_core::constraint::Constraint;
@@ -82,11 +82,32 @@ impl PassedOver {
     }
 }
 
+/// Whose claim a request makes, and which limits apply to it.
+#[derive(Clone, Copy)]
+pub struct Claimant {
+    pub owner: Owner,
+    /// See [`limiting_leecher`].
+    leecher: Option<NodeId>,
+    /// Whether it is a named user in person, who must not pass a claim off as recovered: no quota refuses those.
+    is_user: bool,
+}
+
+impl Claimant {
+    /// The cluster itself.
+    pub const CLUSTER: Self = Self { owner: Owner::Cluster, leecher: None, is_user: false };
+
+    pub fn of(ctx: &Context, caller: Caller) -> Result<Self, Failure> {
+        let (owner, leecher) = (ctx.owner(caller)?, limiting_leecher(ctx, caller)?);
+        let is_delegated = matches!(caller.credential, Some(Credential::Delegated(_)));
+        Ok(Self { owner, leecher, is_user: owner.user().is_some() && !is_delegated })
+    }
+}
+
 /// Checks a request to pin, and chooses its holders.
 pub fn plan_upsert(
     ctx: &Context,
     mut request: PinAddRequest,
-    (owner, leecher): (Owner, Option<NodeId>),
+    Claimant { owner, leecher, is_user }: Claimant,
     (state, fleet): (&ClusterState, &Fleet<'_>),
     (now_ms, avoid): (u64, &PassedOver),
 ) -> Result<Upsert, Failure> {
@@ -94,6 +115,7 @@ pub fn plan_upsert(
         true if request.source == Source::Site && !state.level().has(Feature::Sites) => {
             Source::Native
         }
+        true if request.source == Source::Recovered && is_user => Source::Native,
         true => request.source.or_native(&request.name, request.expires()),
         // Older members send none.
         false => Source::implied(&request.name, request.expires()),
@@ -401,15 +423,14 @@ impl Handles<ops::PinAdd, Caller> for Context {
         let _proof = self.holders.fetch(self, &request, owner).await?;
         measure_for_caller(self, caller).await;
         check_before_pinning(self, &request).await?;
-        let leecher = limiting_leecher(self, caller)?;
+        let claimant = Claimant::of(self, caller)?;
         let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.now_committed_ms(), passed_over(self));
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
         let (op, dropped) = consensus.state.read(|state| {
             let fleet = avoid.fleet(state);
-            let upsert =
-                plan_upsert(self, request, (owner, leecher), (state, &fleet), (now_ms, &avoid))?;
+            let upsert = plan_upsert(self, request, claimant, (state, &fleet), (now_ms, &avoid))?;
             let dropped = state.dropped_by(owner, &upsert);
             Ok::<_, Failure>((pin_command(state.level(), owner, vec![upsert]), dropped))
         })?;

@@ -22,8 +22,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use crate::deny::check_not_denied;
-use crate::pins::{PassedOver, committed_pin, passed_over, plan_upsert};
-use crate::quotas::{limiting_leecher, measure_for_caller};
+use crate::pins::{Claimant, PassedOver, committed_pin, passed_over, plan_upsert};
+use crate::quotas::measure_for_caller;
 use crate::remote_claims::check_before_pinning;
 use crate::{Caller, Context};
 
@@ -149,16 +149,11 @@ impl Handles<ops::PinPush, Caller> for Context {
         let cid = pin.cid.clone();
         check_not_denied(self, &cid)?;
         check_before_pinning(self, &pin).await?;
-        let (owner, leecher) = (self.owner(caller)?, limiting_leecher(self, caller)?);
+        let claimant = Claimant::of(self, caller)?;
         let plan = |state: &ClusterState, now_ms, avoid: &PassedOver| {
-            let upsert = plan_upsert(
-                self,
-                pin,
-                (owner, leecher),
-                (state, &avoid.fleet(state)),
-                (now_ms, avoid),
-            )?;
-            Ok(PushedWrite::Pin(owner, upsert))
+            let upsert =
+                plan_upsert(self, pin, claimant, (state, &avoid.fleet(state)), (now_ms, avoid))?;
+            Ok(PushedWrite::Pin(claimant.owner, upsert))
         };
         let is_committed = commit_pushed(self, plan, blocks, caller).await?;
         Ok(PinPushed { pin: is_committed.then(|| committed_pin(self, &cid, caller)).transpose()? })

@@ -1,5 +1,5 @@
 //! Measuring users' content. The state machine enforces quotas; before it does, the leader has holders count the bytes
-//! of the pins that were completed since the user's last request.
+//! of the pins that were completed since the user's last request. Uploads are counted by the store that receives them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles, PinSizeList, SizesRequest};
 use ipfs_kit_core::pin::{Pin, SharedPin, direct};
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_store::blocks::{BlockStore, Quota};
 use tokio::time::Instant;
 
 use crate::reach::ask_member;
@@ -52,6 +53,22 @@ fn surveys(
     let staged = staged.filter(|root| state.measured_bytes(root).is_none());
     let staged = staged.and_then(|root| state.pins().get(root)).map(SharedPin::read);
     staged.into_iter().chain(state.unmeasured(user)).take(SEARCHED_MAX).filter_map(survey).collect()
+}
+
+/// A handle for one upload of the caller.
+///
+/// The limit is the whole quota and not what is left of it: an upload may repeat or replace what the user has pinned.
+pub fn upload_store(ctx: &Context, caller: Caller) -> BlockStore {
+    let quota = |UserId(account)| {
+        let max_bytes = max_bytes(ctx, caller)?;
+        Some(Quota { account, max_bytes, now_ms: ctx.clock.wall_ms() })
+    };
+    ctx.blocks.for_upload_within(caller.principal.user().and_then(quota))
+}
+
+pub(crate) fn max_bytes(ctx: &Context, caller: Caller) -> Option<u64> {
+    let user = caller.principal.user()?;
+    ctx.known_accounts(|accounts| accounts.user(user))?.quota.bytes
 }
 
 /// The leecher whose limits apply to a named user, because the request came through it.

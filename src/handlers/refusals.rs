@@ -126,3 +126,6 @@ pub fn no_cluster() -> Failure {
 pub fn busy(error: &AskError) -> Failure {
     failure(Code::Busy, error.to_string()).hint("try again in a moment")
 }
+
+pub(crate) const OVER_QUOTA: &str = "nothing was pinned; upload less at once, run `store.gc` to free unpinned \
+    blocks, or ask an administrator to raise the quota";

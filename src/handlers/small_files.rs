@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use crate::adding::add;
 use crate::content::open_file;
 use crate::refusals::stopping;
-use crate::{Context, failure};
+use crate::{Caller, Context, failure};
 
 /// Lists that are kept in memory.
 const LISTS_MAX: usize = 4;
@@ -73,13 +73,13 @@ pub(crate) async fn unwatched<F: Future>(
     futures_util::future::join(add(events), listen).await.0
 }
 
-/// Adds something of the node's own.
+/// Adds something that the node has made.
 pub(crate) async fn store(
     ctx: &Context,
     source: Box<dyn ImportSource>,
     options: AddOptions,
+    caller: Caller,
 ) -> Result<Cid, Failure> {
-    let caller = ctx.local_caller();
     Ok(unwatched(|events| add(ctx, source, options, events, caller)).await?.root)
 }
 

@@ -147,6 +147,8 @@ pub enum Credential {
     Anonymous,
     /// A named token.
     Token(Secret),
+    /// The word of a master or worker that it acts for a named user, or for a token without one.
+    Delegated(Option<UserId>),
 }
 
 /// A caller whose credential was verified.
@@ -171,6 +173,11 @@ impl Principal {
     /// The bearer of a token with these scopes.
     pub fn of_token(id: TokenId, user: Option<UserId>, scopes: &BTreeSet<Scope>) -> Self {
         Self::Token { id, user, scopes: scopes.iter().fold(0, |bits, scope| bits | scope.bit()) }
+    }
+
+    /// See [`Credential::Delegated`]. It may read and pin.
+    pub fn delegated(user: Option<UserId>) -> Self {
+        Self::of_token(TokenId([0; 8]), user, &[Scope::Pin].into())
     }
 
     /// Whether it has a scope, or one that includes it.

@@ -62,6 +62,13 @@ pub enum Owner {
     User(UserId),
 }
 
+impl Owner {
+    /// The named user that it is.
+    pub fn user(self) -> Option<UserId> {
+        if let Self::User(user) = self { Some(user) } else { None }
+    }
+}
+
 impl fmt::Display for Owner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

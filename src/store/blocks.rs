@@ -23,6 +23,7 @@ mod lookup;
 mod loss;
 mod missing;
 mod open;
+mod quota;
 mod ranges;
 mod reading;
 mod recent;
@@ -70,6 +71,7 @@ pub use key::{Key, Matches, Multihash, VerifiedBlock};
 pub use lease::{Lease, LeaseError, LeaseId, MAX_LEASE_REASON_BYTES, MAX_LEASED_ROOTS, MAX_LEASES};
 pub use lookup::Stored;
 pub use open::{Finding, OpenReport};
+pub use quota::Quota;
 pub use recent::CHUNK_BYTES;
 pub use registry::DirProblem;
 pub use scratch::ScratchFile;
@@ -170,6 +172,16 @@ pub enum PutError {
     DirsFull {
         /// Bytes that are needed at once.
         wanted: u64,
+    },
+    /// The upload's [`Quota`] would be exceeded. The block was not written.
+    #[error(
+        "the upload exceeds the user's quota of {max} bytes, of which other uploads and unpinned blocks on this node take {elsewhere}"
+    )]
+    Quota {
+        /// The limit.
+        max: u64,
+        /// What counted against it apart from this upload's open part.
+        elsewhere: u64,
     },
     /// Blocks that this work has put or found may be gone. Begin it again.
     #[error("a disk that this work may depend on has failed: {cause}")]
@@ -406,7 +418,18 @@ impl BlockStore {
     /// begins before its last clone is dropped. It is [watching](BlockStore::watching).
     #[must_use]
     pub fn for_upload(&self) -> Self {
-        Self { upload: Some(Arc::default()), ..self.watching() }
+        self.for_upload_within(None)
+    }
+
+    /// [`BlockStore::for_upload`], which takes no block beyond a quota.
+    #[must_use]
+    pub fn for_upload_within(&self, quota: Option<Quota>) -> Self {
+        let charge = quota.map(|quota| self.inner.unpinned.accounts.open(quota));
+        Self { upload: Some(Arc::new(Upload::new(charge))), ..self.watching() }
+    }
+
+    fn charge(&self) -> Option<&quota::Charge> {
+        self.upload.as_ref()?.charge.as_ref().filter(|_| !self.is_removal)
     }
 
     /// A handle for the directories that removing a file rewrites. A full store still takes some.
@@ -457,6 +480,9 @@ impl BlockStore {
             let appended = if identity {
                 Appended::NotNeeded
             } else {
+                if let Some(charge) = self.charge() {
+                    charge.add(block.key(), block.data().len() as u64)?;
+                }
                 self.inner
                     .append(block.key(), block.data(), block.leaf_bits, Purpose::Put(self))
                     .inspect_err(note_failure)?

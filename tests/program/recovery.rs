@@ -23,7 +23,7 @@ async fn add(node: &Node, place: &Place, name: &str, options: &[&str]) -> String
 }
 
 /// Makes a folder the first master of a new cluster.
-async fn found(folder: &Path) {
+pub async fn found(folder: &Path) {
     let addr = free_address();
     let init = [&["--name", "new"], &member_options("master", &addr, None)[..]].concat();
     let made = kit(folder, &INIT, &init).await;

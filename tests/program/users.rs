@@ -9,9 +9,12 @@ mod anonymous;
 mod cases;
 mod client;
 mod exposure;
+mod fairness;
 mod isolation;
 mod pins;
+mod quotas;
 mod refusals;
+mod restore;
 mod secrets;
 mod setup;
 
@@ -30,6 +33,15 @@ impl<'a> User<'a> {
         let token_file = place.file(&format!("{name}.token"), secret).display().to_string();
         node.until(&["--token-file", &token_file, "whoami"], |me| me["user"] == name).await;
         Self { node, token_file }
+    }
+
+    fn token(&self) -> String {
+        std::fs::read_to_string(&self.token_file).unwrap()
+    }
+
+    async fn says(&self, args: &[&str]) -> String {
+        let args = [&["--token-file", self.token_file.as_str()], args].concat();
+        self.node.says(&args).await.trim().to_owned()
     }
 
     async fn run(&self, args: &[&str]) -> Ended {

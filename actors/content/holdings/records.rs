@@ -10,7 +10,7 @@ use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
 use serde::{Deserialize, Serialize};
 
-use super::SavedAssignments;
+use super::{FilesRoot, SavedAssignments};
 
 /// The assignment, eight bytes, then the CID.
 const HELD: u8 = 1;
@@ -36,15 +36,17 @@ const OWN: u64 = 0;
 
 /// The expiry of a permanent pin, and of a root without a record of one.
 pub const NEVER: u64 = u64::MAX;
-/// The expiry of a current root that only mutable files keep. Their earlier and staged roots have 0.
-pub const WITH_THE_FILES: u64 = NEVER - 1;
 
 /// Whether a pin with this expiry may end before one with the recorded expiry.
 fn may_end_sooner(at_ms: u64, recorded_ms: u64) -> bool {
-    match at_ms {
+    match FilesRoot::from_expiry(at_ms) {
         // Any commit may end it.
-        WITH_THE_FILES => !matches!(recorded_ms, 0 | WITH_THE_FILES),
-        _ => at_ms < recorded_ms,
+        Some(FilesRoot { is_current: true, .. }) => FilesRoot::from_expiry(recorded_ms).is_none(),
+        Some(_) => FilesRoot::from_expiry(recorded_ms).is_none_or(|it| it.is_current),
+        None => {
+            at_ms < recorded_ms
+                && FilesRoot::from_expiry(recorded_ms).is_none_or(|it| it.is_current)
+        }
     }
 }
 
@@ -116,8 +118,9 @@ impl Entry {
         if is_direct { Self::Direct(held) } else { Self::Held(held) }
     }
 
-    pub fn recovered(cid: Cid, is_direct: bool) -> Self {
-        let metadata = direct::marked(BTreeMap::new(), is_direct);
+    pub fn recovered(cid: Cid, is_direct: bool, expiry_ms: u64) -> Self {
+        let metadata = FilesRoot::from_expiry(expiry_ms).map(FilesRoot::metadata);
+        let metadata = direct::marked(metadata.unwrap_or_default(), is_direct);
         Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 })
     }
 
@@ -152,15 +155,18 @@ impl Entry {
     ///
     /// A history that lets go of what an earlier one had assigned may never have heard of it, and this may be the only
     /// copy. It becomes an own pin, and so is offered to the cluster.
-    fn over(self, now: Option<u64>, is_direct: bool) -> Option<Self> {
+    fn over(self, now: Option<u64>, table: &Table) -> Option<Self> {
+        let (is_direct, expiry_ms) = (table.is_direct(self.cid()), table.expiry(self.cid()));
         match (self, now) {
-            (Self::Released(cid), Some(Held::FORMER)) => Some(Self::recovered(cid, is_direct)),
+            (Self::Released(cid), Some(Held::FORMER)) => {
+                Some(Self::recovered(cid, is_direct, expiry_ms))
+            }
             (Self::Retained(..), None) => None,
             (Self::Retained(held, _), Some(granted)) if granted > Held::FORMER => {
                 let granted = Held::pushed_after(granted).unwrap_or(granted);
                 Some(Self::Retained(Held { granted, ..held }, is_direct))
             }
-            (Self::Retained(held, _), _) => Self::Released(held.cid).over(now, is_direct),
+            (Self::Retained(held, _), _) => Self::Released(held.cid).over(now, table),
             (Self::Released(_), Some(OWN)) => None,
             (Self::Disowned(_), now) if now != Some(OWN) => None,
             (entry, _) => Some(entry),
@@ -246,7 +252,7 @@ impl Table {
             (Entry::Expiry(_, at_ms), Some(OWN | Held::FORMER))
                 if may_end_sooner(at_ms, self.expiry(&cid)) =>
             {
-                Entry::Released(cid).over(now, is_direct)
+                Entry::Released(cid).over(now, self)
             }
             (entry @ Entry::Expiry(..), _) => Some(entry),
             (Entry::Discarded(_), Some(_)) => None,
@@ -262,12 +268,12 @@ impl Table {
             }
             (entry @ Entry::Direct(_), Some(Held::FORMER)) if !is_direct => {
                 self.deferred.insert(cid.clone(), entry);
-                Entry::Released(cid).over(now, is_direct)
+                Entry::Released(cid).over(now, self)
             }
             (entry @ Entry::Disowned(_), Some(OWN)) => self.deferred.remove(&cid).or(Some(entry)),
             (entry, _) => {
                 self.deferred.remove(&cid);
-                entry.over(now, is_direct)
+                entry.over(now, self)
             }
         }
     }
@@ -275,7 +281,7 @@ impl Table {
     pub fn replay(&mut self, entry: Entry) {
         if let Entry::Released(cid) = &entry {
             let retained = Entry::Retained(Held { cid: cid.clone(), granted: 0 }, false);
-            self.released.extend(retained.over(self.granted(cid), self.is_direct(cid)));
+            self.released.extend(retained.over(self.granted(cid), self));
         }
         self.apply(entry);
     }
@@ -313,7 +319,7 @@ impl Table {
             Vec::from_iter(self.retained().filter(|it| it.0.granted == Held::FORMER))
         {
             self.apply(if may_exist(&held.cid) {
-                Entry::recovered(held.cid, is_direct)
+                Entry::recovered(held.cid, is_direct, NEVER)
             } else {
                 Entry::Discarded(held)
             });

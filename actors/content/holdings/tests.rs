@@ -358,7 +358,7 @@ fn expiries_that_a_full_disk_refused_are_written_later() {
 #[test]
 fn a_root_of_an_earlier_epoch_is_offered_if_it_may_now_end_sooner() {
     let holdings = Holdings::open(Arc::new(SimDisk::new(1)), Arc::new(Inline), [7; 16]).unwrap();
-    let files = WITH_THE_FILES;
+    let files = FilesRoot { user: None, is_current: true }.to_expiry();
     let cases = [(9, files, true), (files, 9, true), (0, files, false), (files, files, false)];
     for (root, (recorded_ms, restored_ms, is_offered)) in (1..).map(cid).zip(cases) {
         now(holdings.set_expiry(&root, recorded_ms, Some(whole(&root)))).unwrap();

@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 use crate::api::{AddEvent, Attributes, ImportError, ImportSink, ImportSource};
 use crate::causes::with_causes;
-use crate::content::fetched::{checked_block, is_full};
+use crate::content::fetched::{checked_block, put_code};
 use crate::content::scratch::StoreScratch;
 
 /// Bytes between two words of progress.
@@ -97,18 +97,19 @@ struct StoreSink<'a> {
     /// None keeps nothing.
     blocks: Option<&'a BlockStore>,
     events: &'a mpsc::Sender<AddEvent>,
-    full: Cell<bool>,
+    /// The code of the last failure.
+    code: Cell<Code>,
     keep_until_ms: Option<u64>,
     scratch: StoreScratch,
 }
 
 impl StoreSink<'_> {
-    fn is_full(&self) -> bool {
-        self.full.get() || self.scratch.is_full.get()
+    fn code(&self) -> Code {
+        if self.scratch.is_full.get() { Code::Full } else { self.code.get() }
     }
 
     fn failed(&self, error: PutError) -> SinkError {
-        self.full.set(is_full(&error));
+        self.code.set(put_code(&error));
         SinkError::new(error)
     }
 }
@@ -137,7 +138,8 @@ pub fn import_blocking(
 ) -> Result<Imported, ImportError> {
     let kept = (plan.blocks != ImportedBlocks::Forgotten).then_some(blocks);
     let (keep_until_ms, scratch) = (plan.keep_until_ms, StoreScratch::new(blocks));
-    let sink = StoreSink { blocks: kept, events, full: Cell::new(false), keep_until_ms, scratch };
+    let sink =
+        StoreSink { blocks: kept, events, code: Cell::new(Code::Store), keep_until_ms, scratch };
     let hashing = NonZero::new(plan.hash_threads).map_or(Hashing::Inline, Hashing::Threads);
     let progress = RefCell::new(Progress { files: 0, bytes: 0, told: (0, 0), events });
     let mut intake = Intake {
@@ -166,7 +168,7 @@ pub fn import_blocking(
 
 /// Makes what was imported durable. Blocks.
 pub fn sync_import(blocks: &BlockStore) -> Result<(), ImportError> {
-    blocks.sync().map_err(|error| store_error(is_full(&error), &error))
+    blocks.sync().map_err(|error| store_error(&error))
 }
 
 /// Stores the blocks of a tree of links, and makes them and all earlier blocks durable. Blocks.
@@ -175,7 +177,7 @@ pub fn store_tree(
     blocks: Vec<Block>,
     store: &BlockStore,
 ) -> Result<Imported, ImportError> {
-    store.put_verified(&verified(blocks)).map_err(|error| store_error(is_full(&error), &error))?;
+    store.put_verified(&verified(blocks)).map_err(|error| store_error(&error))?;
     sync_import(store)?;
     Ok(Imported { bytes: tree.dag_size_bytes, ..Imported::of_tree(tree) })
 }
@@ -184,14 +186,13 @@ pub fn store_tree(
 fn refine(error: ImportError, sink: &StoreSink<'_>) -> ImportError {
     match error {
         _ if sink.events.is_closed() => ImportError::Cancelled,
-        ImportError::Store { reason, .. } => store_error(sink.is_full(), &reason),
+        ImportError::Store { reason, .. } => ImportError::Store { code: sink.code(), reason },
         other => other,
     }
 }
 
-fn store_error(full: bool, reason: &dyn std::fmt::Display) -> ImportError {
-    let code = if full { Code::Full } else { Code::Store };
-    ImportError::Store { code, reason: reason.to_string() }
+fn store_error(error: &PutError) -> ImportError {
+    ImportError::Store { code: put_code(error), reason: error.to_string() }
 }
 
 struct Progress<'a> {

@@ -13,7 +13,7 @@ use ipfs_kit_core::records::{Records, TableId};
 use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_handlers::deny::check_not_denied;
 use ipfs_kit_handlers::here::protect_root;
-use ipfs_kit_handlers::pins::{passed_over, plan_upsert};
+use ipfs_kit_handlers::pins::{Claimant, passed_over, plan_upsert};
 use ipfs_kit_handlers::{Caller, Context};
 
 use crate::Follows;
@@ -47,7 +47,7 @@ pub(crate) fn check_followed_pin(ctx: &Context, pin: PinAddRequest) -> Result<()
     let (now_ms, avoid) = (ctx.now_committed_ms(), passed_over(ctx));
     consensus.state.read(|state| {
         let fleet = Fleet::of(state);
-        plan_upsert(ctx, pin, (Owner::Cluster, None), (state, &fleet), (now_ms, &avoid)).map(drop)
+        plan_upsert(ctx, pin, Claimant::CLUSTER, (state, &fleet), (now_ms, &avoid)).map(drop)
     })
 }
 

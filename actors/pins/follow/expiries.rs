@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use ipfs_kit_core::files::NAMESPACE_KEY;
+use ipfs_kit_core::claim::UserId;
+use ipfs_kit_core::files::{NAMESPACE_KEY, user_of};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::Pin;
 use ipfs_kit_core::replicas::pin_tracker::Desire;
 
 use super::Deps;
-use crate::content::holdings::{NEVER, WITH_THE_FILES};
+use crate::content::holdings::{FilesRoot, NEVER};
 
 /// The expiring pins that are assigned to this node. A copy, because the holdings are locked during a sync.
 #[derive(Default)]
@@ -21,23 +22,30 @@ impl Expiries {
         let desire = Desire::of(pin, deps.node)?;
         let cid = &pin.spec.cid;
         // A pin has the metadata of the files' claim only while no user has one.
-        if let Some(at_ms) =
-            self.set(cid, pin.spec.metadata.contains_key(NAMESPACE_KEY), pin.spec.expires_ms)
-        {
+        let files = pin.spec.metadata.get(NAMESPACE_KEY).map(|key| user_of(key));
+        let was_files = self.0.get(cid).copied().and_then(FilesRoot::from_expiry);
+        if let Some(at_ms) = self.set(cid, files, pin.spec.expires_ms) {
             // The holdings retry a failed write. A root that is not held yet gets its expiry with its assignment.
             drop(deps.holdings.deferring().set_expiry(cid, at_ms, None));
-            // If it is lost that a root of files was replaced, a restore only keeps more.
-            if at_ms != 0 {
+            // If it is lost that a root of files was replaced, or whose it is, a restore only keeps more.
+            let is_known =
+                |it: FilesRoot| !it.is_current || was_files.is_some_and(|it| it.is_current);
+            if !FilesRoot::from_expiry(at_ms).is_some_and(is_known) {
                 deps.holdings.flush();
             }
         }
         Some(desire)
     }
 
-    /// Returns what to record, if that has changed.
-    pub fn set(&mut self, cid: &Cid, is_files: bool, expires_ms: Option<u64>) -> Option<u64> {
-        let expires_ms =
-            if is_files { Some(expires_ms.map_or(WITH_THE_FILES, |_| 0)) } else { expires_ms };
+    /// Returns what to record, if that has changed. A root of mutable `files` comes with their user.
+    pub fn set(
+        &mut self,
+        cid: &Cid,
+        files: Option<Option<UserId>>,
+        expires_ms: Option<u64>,
+    ) -> Option<u64> {
+        let root = files.map(|user| FilesRoot { user, is_current: expires_ms.is_none() });
+        let expires_ms = root.map(FilesRoot::to_expiry).or(expires_ms);
         let before = match expires_ms {
             Some(at_ms) => self.0.insert(cid.clone(), at_ms),
             None => self.0.remove(cid),

@@ -199,7 +199,9 @@ impl Node for Shared {
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure> {
         match credential {
             Credential::Anonymous => Ok(self),
-            Credential::Token(_) => Err(Failure::new(Code::Unauthorised, "the token is not valid")),
+            Credential::Token(_) | Credential::Delegated(_) => {
+                Err(Failure::new(Code::Unauthorised, "the token is not valid"))
+            }
         }
     }
 

@@ -86,7 +86,9 @@ impl ClusterState {
         latest.retain(|key, root| {
             !read_namespace(self.records(), key).is_ok_and(|it| it.root() == Some(root))
         });
-        latest.values().for_each(|root| self.pin_recovered(root, now_ms));
+        for (namespace, root) in &latest {
+            self.pin_recovered(root, self.recovering_owner(namespace), now_ms);
+        }
         self.doubt_replicas();
         Some(LeftBehind { members: Vec::new(), files_pinned: latest, ..left_behind })
     }

@@ -345,7 +345,7 @@ impl ClusterState {
         if let Some(newer) = old.root().filter(|it| *it != root && old.revision() >= *revision) {
             // A former worker may still return with it.
             self.claim(
-                Owner::Cluster,
+                self.recovering_owner(namespace),
                 &unplaced(newer, RECOVERED.to_owned(), BTreeMap::new(), replicas),
                 out,
             );

@@ -89,8 +89,11 @@ impl ClusterState {
     }
 
     /// Gives a root of a restored state a permanent, recursive claim with a replica.
-    pub(super) fn pin_recovered(&mut self, root: &Cid, now_ms: u64) {
-        let is_shared = |it: &Claim| claim::is_shared(it.owner, it.source);
+    pub(super) fn pin_recovered(&mut self, root: &Cid, owner: Owner, now_ms: u64) {
+        let is_shared = |it: &Claim| match owner {
+            Owner::User(_) => it.owner == owner && it.source == Source::Recovered,
+            _ => claim::is_shared(it.owner, it.source),
+        };
         if self.claims(root).iter().any(is_shared) {
             return self.edit_claims(root, &mut Vec::new(), |claim| {
                 if is_shared(claim) {
@@ -102,7 +105,7 @@ impl ClusterState {
             });
         }
         let (id, name) = (ClaimId(self.claims.last.0 + 1), claim::RECOVERED.to_owned());
-        self.import_claim(root, permanent(id, Owner::Cluster, name, Metadata::new(), now_ms), None);
+        self.import_claim(root, permanent(id, owner, name, Metadata::new(), now_ms), None);
     }
 
     /// A root that needs its remote copy, which a cluster would not know.

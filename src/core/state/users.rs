@@ -7,10 +7,12 @@ use super::apply::{Executed, Standing};
 use crate::access::{Visibility, task_namespace, task_owner};
 use crate::accounts::activity::{self, Activity};
 use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
-use crate::claim::{Claim, Key, Owner, UserId};
+use crate::claim::{Claim, Key, Owner, Source, UserId};
 use crate::cluster::delta::Change;
 use crate::command::{Author, ClientOp, Refusal};
+use crate::files;
 use crate::id::{Cid, NodeId};
+use crate::level::Feature;
 use crate::limits;
 use crate::pin::{Pin, PinSpec, SharedPin, direct};
 use crate::records::TableId;
@@ -19,6 +21,9 @@ use crate::task::spec::TaskSpec;
 
 #[cfg(test)]
 mod tests;
+
+/// Unmeasured claims whose stated sizes are added up for each new claim.
+const STATED_MAX: usize = 256;
 
 fn exceeded(reason: String) -> Refusal {
     Refusal::Quota { reason }
@@ -53,6 +58,13 @@ impl ClusterState {
         self.namespace(Owner::User(user)).ok()?.root().cloned()
     }
 
+    /// Who gets the claim on a recovered root of a namespace: its user, if the state has that.
+    pub fn recovering_owner(&self, namespace: &str) -> Owner {
+        let user = files::user_of(namespace).and_then(|id| Accounts(self.records()).user(id));
+        user.filter(|_| self.level().has(Feature::Delegation))
+            .map_or(Owner::Cluster, |user| Owner::User(user.id))
+    }
+
     fn files_bytes(&self, user: UserId) -> u64 {
         self.files_root(user).and_then(|root| self.measured_bytes(&root)).unwrap_or(0)
     }
@@ -79,6 +91,16 @@ impl ClusterState {
         files.into_iter().chain(claimed).map(SharedPin::read)
     }
 
+    /// Measured bytes, and the stated ones of the newest claims that are not measured yet. Concurrent adds would
+    /// otherwise each find the same room.
+    fn bytes_with_stated(&self, user: UserId, quota: Quota) -> u64 {
+        let is_counted = quota.bytes.is_some() && self.level().has(Feature::Delegation);
+        let ledger = self.claims.ledgers.get(&Owner::User(user)).filter(|_| is_counted);
+        let newest = ledger.into_iter().flat_map(|it| it.unmeasured.iter().rev().take(STATED_MAX));
+        let stated = newest.filter_map(|(_, slot)| self.pins.at(*slot)?.read().spec.size_bytes);
+        stated.fold(self.quota_usage(user).bytes, u64::saturating_add)
+    }
+
     /// Whether a user may make a claim. A stated size can only cause a refusal; it never counts as usage.
     pub(super) fn check_quota(
         &self,
@@ -88,7 +110,9 @@ impl ClusterState {
     ) -> Result<(), Refusal> {
         let quota = self.quota(user)?;
         let is_same = |old: &Claim| key.supersedes(old);
-        if quota == Quota::default() {
+        let is_recovered =
+            key.source == Some(Source::Recovered) && self.level().has(Feature::Delegation);
+        if quota == Quota::default() || is_recovered {
             return Ok(());
         }
         let is_changed = self.with_claims(&spec.cid, |claims| claims.iter().any(is_same));
@@ -102,7 +126,8 @@ impl ClusterState {
         let measured = self.measured_bytes(&spec.cid).filter(|_| !is_widened);
         let size_bytes = measured.or(spec.size_bytes).unwrap_or(0);
         let used = self.quota_usage(user);
-        let used = QuotaUsage { pins: used.pins.saturating_sub(is_changed.into()), ..used };
+        let pins = used.pins.saturating_sub(is_changed.into());
+        let used = QuotaUsage { pins, bytes: self.bytes_with_stated(user, quota), ..used };
         quota.admit_pin(&used, size_bytes, measured.is_some()).map_err(exceeded)
     }
 
@@ -158,11 +183,13 @@ impl ClusterState {
         self.check_limits(node, spec)
     }
 
-    /// Revokes a user's tokens and ends one page of its claims. After the last page its files and its row go too.
+    /// Revokes a user's tokens, cancels its tasks and ends one page of its claims. After the last page its files and its
+    /// row go too.
     pub(super) fn remove_user(&mut self, user: UserId, out: &mut Vec<Change>) -> Executed {
         let owner = Owner::User(user);
         let tokens = Accounts(self.records()).revoke_tokens_of(user);
         self.write_records(TableId::ACCOUNTS, &tokens, out)?;
+        self.cancel_tasks_of(user, out);
         let roots: Vec<Cid> = self.roots_of(owner).take(limits::PAGE_MAX).collect();
         for root in &roots {
             self.end_claims(root, |claim| claim.owner == owner, out);

@@ -98,7 +98,7 @@ impl Handles<ops::IndexPublish, Caller> for Context {
             ..AddOptions::default()
         };
         Ok(Published {
-            cid: store(self, Box::new(Folder(files)), options).await?,
+            cid: store(self, Box::new(Folder(files)), options, self.local_caller()).await?,
             records,
             undescribed,
         })

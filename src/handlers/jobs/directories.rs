@@ -13,7 +13,8 @@ use ipfs_kit_core::task::messages::Work;
 
 use crate::adding::options::plan;
 use crate::adding::{import_failure, keep_imported};
-use crate::jobs::claimed;
+use crate::jobs::{claimed, job_caller};
+use crate::quotas::upload_store;
 use crate::refusals::stopping;
 use crate::small_files::unwatched;
 use crate::{Context, failure};
@@ -66,20 +67,22 @@ pub(crate) async fn link(
 /// Returns once the directory has its replicas, whose holders fetch what it links to from wherever that is.
 pub(crate) async fn pin_directory(
     ctx: &Context,
+    of: &Work,
     Directory { tree, blocks }: Directory,
     claim: AddOptions,
 ) -> Result<Cid, Failure> {
-    let flight = ctx.flights.begin(&ctx.blocks);
+    let caller = job_caller(ctx, of);
+    let flight = ctx.flights.begin(upload_store(ctx, caller));
     let store = flight.blocks();
     let write = move || store_tree(&tree, blocks, &store);
     let stored = work(&*ctx.executor, WorkLane::Bulk, write).await.map_err(|_| stopping())?;
     let imported = stored.map_err(|error| import_failure(&error))?;
     let keep = |events| async move {
-        keep_imported(ctx, &imported, flight, &claim, &events, ctx.local_caller()).await
+        keep_imported(ctx, &imported, flight, &claim, &events, caller).await
     };
     Ok(unwatched(keep).await?.root)
 }
 
 pub(crate) async fn pin_batch(ctx: &Context, of: &Work, entries: Entries) -> Result<Cid, Failure> {
-    pin_directory(ctx, link(ctx, of, entries).await?, batch_claim(of)).await
+    pin_directory(ctx, of, link(ctx, of, entries).await?, batch_claim(of)).await
 }

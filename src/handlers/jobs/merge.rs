@@ -5,12 +5,14 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use futures_util::TryFutureExt;
 use futures_util::future::{BoxFuture, try_join};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::tasks::runner::{BatchJob, Updates};
 use ipfs_kit_content::limits::MAX_NAME_LEN_BYTES;
 use ipfs_kit_content::name;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::pin::direct;
@@ -18,13 +20,13 @@ use ipfs_kit_core::task::batch::{ItemOutput, Storage};
 use ipfs_kit_core::task::job::JobFailure;
 use ipfs_kit_core::task::messages::{Ending, Progress, Work};
 
-use crate::Context;
 use crate::jobs::directories::{
     Directory, Entries, batch_claim, link, numbered, pin_batch, pin_directory,
 };
 use crate::jobs::{claimed, result_claim, unless_given_up};
 use crate::refusals::stopping;
 use crate::small_files::load_list;
+use crate::{Context, failure};
 
 /// Bytes of outputs that a merge moves under one pin.
 const COPY_BYTES_MAX: u64 = 1 << 30;
@@ -42,6 +44,11 @@ pub(crate) async fn merge(
         let failure = Some(JobFailure { class, reason });
         Progress::Ended(Box::new(Ending { failure, ..Ending::default() }))
     };
+    // One pin counts the outputs twice against a quota until the batches are released. A later attempt does without.
+    let merging = merging.map_err(|error| match error.code == Code::Quota {
+        true => failure(Code::Unavailable, error.message),
+        false => error,
+    });
     let merged = unless_given_up(control, &batch.work.spec, merging).await;
     vec![(*lease, merged.unwrap_or_else(failed))]
 }
@@ -68,7 +75,7 @@ pub(crate) async fn build_directory(
         return Ok(stored(Some(root), pin_own_blocks(ctx, of, directory).await?));
     }
     let results =
-        async { pin_directory(ctx, directory, result_claim(ctx, of, &root).await?).await };
+        async { pin_directory(ctx, of, directory, result_claim(ctx, of, &root).await?).await };
     let (result, log) = try_join(results, pin_logs(ctx, of, outputs)).await?;
     Ok(Progress::Ended(Box::new(Ending { result: Some(result), log, ..Ending::default() })))
 }
@@ -101,7 +108,7 @@ async fn pin_logs(
     if logs.is_empty() {
         return Ok(None);
     }
-    pin_directory(ctx, link(ctx, of, logs).await?, claimed(of, "log")).await.map(Some)
+    pin_directory(ctx, of, link(ctx, of, logs).await?, claimed(of, "log")).await.map(Some)
 }
 
 /// Pins a directory without what it links to, through raw links to its blocks.
@@ -113,7 +120,7 @@ async fn pin_own_blocks(ctx: &Context, of: &Work, directory: Directory) -> Resul
     let entries = raw.collect();
     let mut outer = link(ctx, of, entries).await?;
     outer.blocks.splice(..0, directory.blocks);
-    pin_directory(ctx, outer, batch_claim(of)).await
+    pin_directory(ctx, of, outer, batch_claim(of)).await
 }
 
 fn stored(result: Option<Cid>, pin: Cid) -> Progress {

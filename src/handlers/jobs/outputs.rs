@@ -16,7 +16,8 @@ use tokio::sync::mpsc;
 use crate::Context;
 use crate::adding::import_failure;
 use crate::adding::options::plan;
-use crate::jobs::{Output, claimed, classed, lose_log, stopped};
+use crate::jobs::{Output, claimed, classed, job_caller, lose_log, stopped};
+use crate::quotas::upload_store;
 use crate::small_files::OneFile;
 
 /// An item that has run.
@@ -102,7 +103,7 @@ async fn import_each(
     }
     // The imports are cancelled when the receiver is dropped.
     let (events, _receiver) = mpsc::channel(1);
-    let (blocks, guards) = (ctx.blocks.for_upload(), ctx.guards.clone());
+    let (blocks, guards) = (upload_store(ctx, job_caller(ctx, &batch.work)), ctx.guards.clone());
     let import = move |source| {
         let imported = import_blocking(source, &plan, &blocks, &events);
         let imported = imported.map_err(|error| classed(import_failure(&error)))?;

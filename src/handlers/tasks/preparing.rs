@@ -14,6 +14,7 @@ use ipfs_kit_content::{glob, name};
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Explanation, Handles, TaskSubmitted, TasksSubmitRequest};
@@ -80,6 +81,10 @@ impl Handles<ops::TaskRun, Caller> for Context {
         };
         let replicas_max =
             spec.results.replicas.filter(|_| self.role.read(|role| *role) == Role::Leecher);
+        let owner = match caller.principal.user() {
+            Some(_) if self.level().has(Feature::Delegation) => caller.anew(),
+            _ => self.local_caller(),
+        };
         let store = |(field, bytes)| {
             let options = AddOptions {
                 name: shared_claim_name("list", life_ms, replicas_max),
@@ -88,7 +93,7 @@ impl Handles<ops::TaskRun, Caller> for Context {
                 replicas_max,
                 ..AddOptions::default()
             };
-            store(self, Box::new(OneFile { name: "", bytes }), options)
+            store(self, Box::new(OneFile { name: "", bytes }), options, owner)
                 .map_ok(move |cid| (field, cid))
         };
         let mut manifest = None;

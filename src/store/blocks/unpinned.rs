@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use super::quota::Accounts;
 use super::{BlockStore, Inner, Key, PutError, PutReport, VerifiedBlock, lock, read};
 use crate::disk::{Disk, DiskError, DiskFile, Io, Open, join};
 
@@ -29,6 +30,7 @@ pub(super) struct Unpinned {
     is_active: AtomicBool,
     /// A write found no space since then.
     is_full: AtomicBool,
+    pub(super) accounts: Accounts,
 }
 
 #[derive(Debug)]
@@ -94,7 +96,11 @@ impl BlockStore {
         if let Some(upload) = &self.upload {
             lock(&upload.deadlines).insert(until_ms);
         }
-        let listed = self.inner.list_unpinned(keys, until_ms);
+        let listed = self.inner.list_unpinned(keys, until_ms).map(|new| {
+            if let Some(charge) = self.charge() {
+                charge.keep(new.into_iter().filter_map(|key| self.size(key)).sum(), until_ms);
+            }
+        });
         let listed = listed.inspect_err(|error| self.inner.poison_if_final(error));
         listed.map_err(PutError::Disk).inspect_err(|it| self.inner.unpinned.note_failure(it))
     }
@@ -139,6 +145,7 @@ impl BlockStore {
         let stat = self.stat()?;
         let needs_space = is_full || (is_idle && stat.free_bytes < stat.used_bytes / 9);
         let now_ms = if needs_space { now_ms.max(INDEFINITE_MS - 1) } else { now_ms };
+        unpinned.accounts.expire(now_ms);
         let (expired, kept): (Vec<u64>, Vec<u64>) =
             lock(&unpinned.deadlines).iter().partition(|it| **it <= now_ms);
         for until_ms in expired {
@@ -195,11 +202,12 @@ impl Inner {
         Ok(OpenList { until_ms, end: file.len()?, file, is_synced: true, listed: BTreeSet::new() })
     }
 
+    /// Returns the keys that the list did not have.
     fn list_unpinned<'a>(
         &self,
         keys: impl Iterator<Item = &'a Key> + Clone,
         until_ms: u64,
-    ) -> Result<(), DiskError> {
+    ) -> Result<Vec<&'a Key>, DiskError> {
         let mut open = lock(&self.unpinned.open);
         self.unpinned.is_active.store(true, Ordering::Relaxed);
         let list = match &mut *open {
@@ -209,10 +217,9 @@ impl Inner {
                 other.insert(self.open_unpinned(until_ms)?)
             }
         };
-        let mut entries = Vec::new();
-        for key in
-            keys.clone().filter(|key| key.as_sha2_256().is_none_or(|it| !list.listed.contains(it)))
-        {
+        let is_new = |key: &&Key| key.as_sha2_256().is_none_or(|it| !list.listed.contains(it));
+        let (new, mut entries) = (Vec::from_iter(keys.clone().filter(is_new)), Vec::new());
+        for key in &new {
             let key = key.to_bytes();
             entries.push(key.len() as u8);
             entries.extend(key);
@@ -222,7 +229,7 @@ impl Inner {
         list.end += entries.len() as u64;
         let room = LISTED_MAX - list.listed.len();
         list.listed.extend(keys.filter_map(Key::as_sha2_256).take(room));
-        Ok(())
+        Ok(new)
     }
 
     pub(super) fn sync_unpinned(&self) -> Result<(), PutError> {

@@ -8,15 +8,21 @@ use std::sync::{Arc, Mutex, Weak};
 use roaring::RoaringTreemap;
 
 use super::lock;
+use super::quota::Charge;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Upload {
     positions: Mutex<RoaringTreemap>,
     /// Those of the lists of unpinned blocks that it writes to.
     pub(super) deadlines: Mutex<BTreeSet<u64>>,
+    pub(super) charge: Option<Charge>,
 }
 
 impl Upload {
+    pub(super) fn new(charge: Option<Charge>) -> Self {
+        Self { positions: Mutex::default(), deadlines: Mutex::default(), charge }
+    }
+
     /// Those with a block that it has written or found.
     pub(super) fn segments(&self) -> Vec<u32> {
         lock(&self.positions).bitmaps().map(|(segment, _)| segment).collect()

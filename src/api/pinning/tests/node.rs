@@ -214,7 +214,9 @@ impl Node for Fake {
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure> {
         match credential {
             Credential::Token(secret) if secret.0 == [1; 32] => Ok(Arc::new(Self::default())),
-            Credential::Token(_) => Err(Failure::new(Code::Unauthorised, "the token is not valid")),
+            Credential::Token(_) | Credential::Delegated(_) => {
+                Err(Failure::new(Code::Unauthorised, "the token is not valid"))
+            }
             Credential::Anonymous => panic!("the API has no anonymous callers"),
         }
     }

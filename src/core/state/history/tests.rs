@@ -108,7 +108,7 @@ fn a_standalone_restore_keeps_the_latest_files_beyond_an_expiring_pin_of_their_r
     let state = &mut world.state;
     assert!(state.claims(&cid(1))[0].expires_ms.is_some());
     for root in [cid(1), cid(2)] {
-        state.pin_recovered(&root, 0);
+        state.pin_recovered(&root, Owner::Cluster, 0);
         assert_eq!(state.claims(&root).iter().map(|it| it.expires_ms).collect::<Vec<_>>(), [None]);
         assert_eq!(state.pins().get(&root).unwrap().read().spec.expires_ms, None);
     }

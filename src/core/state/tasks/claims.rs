@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::claim::{Claim, Key, Owner, Source};
+use crate::access::task_owner;
+use crate::accounts::Accounts;
+use crate::claim::{Claim, Key, Owner, Source, UserId};
 use crate::cluster::delta::Change;
 use crate::command::{Placed, PlacedClaim};
 use crate::constraint::Constraint;
@@ -19,6 +21,35 @@ use crate::task::spec::TaskSpec;
 use crate::task::{TaskId, shared_claim_name};
 
 impl ClusterState {
+    fn output_owner(&self, spec: &TaskSpec) -> Owner {
+        match self.level().has(Feature::Delegation) {
+            true => task_owner(&spec.schedule.namespace),
+            false => Owner::Cluster,
+        }
+    }
+
+    /// Tells a task's claims on its batches. Those from before [`Feature::Delegation`] are the cluster's.
+    fn is_batch_of(&self, id: TaskId, spec: &TaskSpec) -> impl Fn(&Claim) -> bool + use<> {
+        let (name, owner) = (id.batch_claim_name(), self.output_owner(spec));
+        let source = self.key(owner, Source::TaskBatch, "").source;
+        move |claim| {
+            let key = |owner| Key { owner, source, name: &name, is_shared: false };
+            key(owner).is(claim) || key(Owner::Cluster).is(claim)
+        }
+    }
+
+    /// Cancels the unfinished tasks of a user who is being removed. Nobody could own their outputs.
+    pub(in crate::state) fn cancel_tasks_of(&mut self, user: UserId, out: &mut Vec<Change>) {
+        let own = self.tasks.after(TaskId::default());
+        let own = own.filter(|(_, it)| self.output_owner(&it.task.spec) == Owner::User(user));
+        for id in Vec::from_iter(own.map(|(id, _)| id)) {
+            if self.tasks.judge_cancel(id).is_ok() {
+                self.tasks.cancel(self.moment(), id);
+                self.settle_batches(out);
+            }
+        }
+    }
+
     /// A claim with the replicas that a task wants on a pinned root, and whether it has them now.
     fn task_claim(
         &self,
@@ -26,6 +57,9 @@ impl ClusterState {
         spec: &TaskSpec,
         (name, life_ms): (String, u64),
     ) -> Option<(PlacedClaim, bool)> {
+        if let Owner::User(user) = self.output_owner(spec) {
+            Accounts(self.records()).user(user)?;
+        }
         let pin = self.pins.get(root)?.read();
         let (min, replicas_max) = self.result_copies(spec);
         // A cluster that is too small for its default has lowered the minimum.
@@ -45,6 +79,7 @@ impl ClusterState {
         };
         let placed = Placed { spec, holders: Vec::new() };
         let claim = PlacedClaim { placed, constraint: Constraint::default() };
+        // A quota must not end what a task has stored already.
         self.judge_claim(Owner::Cluster, &claim).ok()?;
         Some((claim, is_durable))
     }
@@ -72,12 +107,18 @@ impl ClusterState {
             return None;
         }
         let claim = self.result_claim(equal.result()?, self.tasks.next_id(), spec);
-        let (claim, _) = claim.filter(|(_, is_durable)| *is_durable)?;
+        let (owner, claim) = (self.output_owner(spec), self.reusing(claim, spec)?);
         *task.items.last_mut()? = equal.visible_items().last()?.reused();
         task.items.iter_mut().for_each(|item| item.stage = Stage::Succeeded);
         (task.reused, task.is_blocked) = (Some(id), false);
-        self.claim(Owner::Cluster, &claim, out);
+        self.claim(owner, &claim, out);
         Some(())
+    }
+
+    /// A claim on the output of an earlier task, if that is durable and within the quota.
+    fn reusing(&self, claim: Option<(PlacedClaim, bool)>, spec: &TaskSpec) -> Option<PlacedClaim> {
+        let (claim, is_durable) = claim?;
+        (is_durable && self.judge_claim(self.output_owner(spec), &claim).is_ok()).then_some(claim)
     }
 
     /// The row of the next task, with the results that it can reuse.
@@ -95,10 +136,7 @@ impl ClusterState {
         }
         let mut claims = BTreeMap::<Cid, Option<PlacedClaim>>::new();
         let mut is_durable = |pin: &Cid| {
-            let claim = || {
-                let (claim, is_durable) = self.batch_claim(pin, self.tasks.next_id(), spec)?;
-                is_durable.then_some(claim)
-            };
+            let claim = || self.reusing(self.batch_claim(pin, self.tasks.next_id(), spec), spec);
             claims.entry(pin.clone()).or_insert_with(claim).is_some()
         };
         for range in reused {
@@ -115,7 +153,8 @@ impl ClusterState {
             }
         }
         claims.retain(|_, claim| claim.is_some());
-        claims.values().flatten().for_each(|claim| self.claim(Owner::Cluster, claim, out));
+        let owner = self.output_owner(spec);
+        claims.values().flatten().for_each(|claim| self.claim(owner, claim, out));
         task.batching = batching(claims.into_keys().collect());
         task
     }
@@ -123,9 +162,10 @@ impl ClusterState {
     /// Records a batch when it is claimed, because its worker may fail before reporting it. Such a batch may have no
     /// replica, and would raise an alert until it expired.
     pub(in crate::state) fn track_batch(&mut self, key: Key<'_>, root: &Cid) {
-        if key.owner == Owner::Cluster
-            && key.source.is_none_or(|source| source == Source::TaskBatch)
+        if key.source.is_none_or(|source| source == Source::TaskBatch)
             && let Some(id) = TaskId::of_batch_claim(key.name)
+            && (key.owner == Owner::Cluster
+                || self.tasks.get(id).is_ok_and(|it| self.output_owner(&it.task.spec) == key.owner))
         {
             self.tasks.add_batch(self.moment(), id, root);
         }
@@ -137,7 +177,8 @@ impl ClusterState {
         let pins = entry.task.batching.iter().flat_map(|batching| &batching.pins);
         let claims: Vec<_> =
             pins.filter_map(|pin| self.batch_claim(pin, id, &entry.task.spec)).collect();
-        claims.iter().for_each(|(claim, _)| self.claim(Owner::Cluster, claim, out));
+        let owner = self.output_owner(&entry.task.spec);
+        claims.iter().for_each(|(claim, _)| self.claim(owner, claim, out));
     }
 
     /// Updates the claims of the batched fan-outs that this entry has changed.
@@ -159,10 +200,9 @@ impl ClusterState {
         let is_kept =
             |pin: &&Cid| logs.into_iter().chain([*pin]).all(|it| self.pins.contains_key(it));
         let merged = task.merged_pin().filter(is_kept).cloned();
-        let name = id.batch_claim_name();
-        let batch = self.key(Owner::Cluster, Source::TaskBatch, &name);
+        let is_batch = self.is_batch_of(id, &task.spec);
         let set_expiry = |claim: &mut Claim| {
-            if batch.is(claim) {
+            if is_batch(claim) {
                 claim.expires_ms = Some(expires_ms);
             }
         };
@@ -176,7 +216,7 @@ impl ClusterState {
             self.edit_claims(pin, out, set_expiry);
         }
         for pin in &unused {
-            self.end_claims(pin, |claim| batch.is(claim), out);
+            self.end_claims(pin, &is_batch, out);
         }
         self.tasks.move_outputs(self.moment(), id, &merged?);
         Some(())
@@ -192,11 +232,10 @@ impl ClusterState {
             true => self.result_claim(&root, id, &task.spec)?,
             false => self.batch_claim(&root, id, &task.spec)?,
         };
-        self.claim(Owner::Cluster, &claim, out);
+        let (owner, is_batch) = (self.output_owner(&task.spec), self.is_batch_of(id, &task.spec));
+        self.claim(owner, &claim, out);
         if has_ended {
-            let name = id.batch_claim_name();
-            let batch = self.key(Owner::Cluster, Source::TaskBatch, &name);
-            self.end_claims(&root, |claim| batch.is(claim), out);
+            self.end_claims(&root, is_batch, out);
         }
         Some(())
     }
