@@ -1,6 +1,7 @@
-//! Users, their tokens, and the audit log.
+//! Users, their tokens, their privacy, and the audit log.
 
 mod audit;
+mod private;
 mod users;
 
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! Managing named users and API tokens.
 
-use std::time::Duration;
-
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::Service;
 use ipfs_kit_content::cid::empty_directory;
@@ -18,17 +16,13 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_handlers::joining::{former_accounts, reserve_own_users};
+use ipfs_kit_handlers::private::until_received;
 use ipfs_kit_handlers::quotas::measure_for;
 use ipfs_kit_handlers::records::{read_records, write_records};
 use ipfs_kit_handlers::tasks::check_level;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Users;
-
-/// How often, and at what interval, a node looks whether it has received the token that it has just created.
-const ARRIVAL_LOOKS: u32 = 100;
-
-const ARRIVAL_PAUSE: Duration = Duration::from_millis(20);
 
 fn not_added(error: NotAdded) -> Failure {
     let (code, hint) = match error {
@@ -41,7 +35,7 @@ fn not_added(error: NotAdded) -> Failure {
     failure(code, error.to_string()).hint(hint)
 }
 
-fn user_named(accounts: Accounts<'_>, name: &str) -> Result<User, Failure> {
+pub(crate) fn user_named(accounts: Accounts<'_>, name: &str) -> Result<User, Failure> {
     accounts.users().into_iter().find(|user| user.name == name).ok_or_else(|| {
         failure(Code::NotFound, format!("there is no user {name:?}"))
             .hint("`user.ls` lists the users")
@@ -177,12 +171,8 @@ impl Handles<ops::ApiTokenCreate, Caller> for Users {
         let stored = ApiTokenStoreRequest { token: request, hash: hex::encode(hash) };
         let info = self.ctx.ask_for::<ops::ApiTokenStore>(stored, caller).await?;
         // So that it works here as soon as the caller has it.
-        for _ in 0..ARRIVAL_LOOKS {
-            if self.ctx.known_accounts(|it| it.token(accounts::token_id(&hash)).is_some()) {
-                break;
-            }
-            tokio::time::sleep(ARRIVAL_PAUSE).await;
-        }
+        let id = accounts::token_id(&hash);
+        until_received(|| self.ctx.known_accounts(|it| it.token(id).is_some())).await;
         Ok(ApiTokenCreated { token: secret.reveal(), info })
     }
 }

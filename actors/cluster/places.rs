@@ -70,6 +70,7 @@ impl Places {
             | Request::ViewPart { .. }
             | Request::ViewRecords { .. }
             | Request::Blocks { .. }
+            | Request::PrivateBlocks { .. }
             | Request::Path { .. }
             | Request::StateHashes { .. }
             | Request::StateChunk { .. } => &self.large,

@@ -105,7 +105,7 @@ impl Rpc {
     ) -> Result<Response, RpcError> {
         let bytes = Bytes::from(codec::seal(Kind::Request, request));
         let answer = match request {
-            Request::Blocks { .. } | Request::Path { .. } => {
+            Request::Blocks { .. } | Request::PrivateBlocks { .. } | Request::Path { .. } => {
                 self.peers.call_bulk(to, bytes, deadline).await?
             }
             request if request.is_pulse() => self.peers.call_pulse(to, bytes, deadline).await?,

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_content::cid::{Cid, Codec};
-use ipfs_kit_content::dag_pb;
+use ipfs_kit_content::{dag_pb, private};
 use ipfs_kit_store::blocks::BlockStore;
 
 #[cfg(test)]
@@ -41,12 +41,12 @@ impl Base {
         if Codec::of(&earlier) == Some(Codec::DagPb)
             && let Ok(Some(before)) = blocks.get(earlier)
         {
-            self.compare(&before, block);
+            self.compare((&earlier, &before), (cid, block));
         }
     }
 
-    fn compare(&mut self, before: &[u8], now: &[u8]) {
-        let (Ok(before), Ok(now)) = (dag_pb::decode(before), dag_pb::decode(now)) else { return };
+    fn compare(&mut self, before: (&Cid, &[u8]), now: (&Cid, &[u8])) {
+        let (Some(before), Some(now)) = (decode(before), decode(now)) else { return };
         if self.shared.len() + self.earlier.len() >= REMEMBERED_MAX {
             return;
         }
@@ -63,4 +63,11 @@ impl Base {
             }
         }
     }
+}
+
+/// With its links as a walk names them.
+fn decode<'a>((cid, block): (&Cid, &'a [u8])) -> Option<dag_pb::PbNode<'a>> {
+    let mut node = dag_pb::decode(block).ok()?;
+    node.links.iter_mut().for_each(|link| link.cid = private::below(cid, &link.cid));
+    Some(node)
 }

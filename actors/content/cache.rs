@@ -110,6 +110,7 @@ impl CacheActor {
             sources: Shared::new(sources),
             purpose: Purpose::Prefetch(pattern),
             farthest: Tier::Remote,
+            access: Default::default(),
         };
         self.prefetches += 1;
         ctx.task("prefetch", deadlines::MEMBERS, async move {

@@ -132,7 +132,7 @@ pub(crate) fn walk_changed(
 pub fn checked_block(cid: Cid, data: Bytes) -> VerifiedBlock {
     let is_leaf = links(&cid, &data).is_ok_and(|links| links.is_empty());
     let block = VerifiedBlock::already_checked(cid, data);
-    if is_leaf { block.leaf_under(cid.codec()) } else { block }
+    if is_leaf { block.leaf_under(ipfs_kit_content::private::codec(&cid)) } else { block }
 }
 
 pub(crate) fn put(blocks: &BlockStore, verified: &[VerifiedBlock]) -> Result<(), TransferError> {

@@ -3,9 +3,12 @@
 use bytes::Bytes;
 use ipfs_kit_content::cid;
 use ipfs_kit_content::import::EntryKind;
+use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_content::read::{BlockSource, Resolved, SourceError, directory, stat};
 use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_store::blocks::BlockStore;
+
+use crate::content::ipfs::read::{Access, Stored};
 
 /// A budget for a million entries. A few blocks can unfold into any number.
 pub const FULL_BUDGET: Budget = Budget { entries: 1_000_000, reads: u64::MAX, read_bytes: 4 << 30 };
@@ -33,9 +36,9 @@ pub fn count(blocks: &BlockStore, root: cid::Cid, budget: Budget) -> Option<File
         let bytes = blocks.size(root)?;
         return Some(FileBytes { kind: ContentKind::File, bytes, bytes_max: None });
     }
-    let counting =
-        Counting { blocks: blocks.clone(), budget, reads: 0.into(), read_bytes: 0.into() };
-    let (root, mut bytes) = (stat(&counting, root).ok()?, 0);
+    let blocks = Stored::new(blocks, &Access::within(Audience::of(&root)));
+    let counting = Counting { blocks, budget, reads: 0.into(), read_bytes: 0.into() };
+    let (root, mut bytes) = (stat(&counting, private::public(&root)).ok()?, 0);
     let bytes_max = counting.add_files(&root, &mut bytes).is_none().then_some(root.dag_size_bytes);
     Some(FileBytes { kind: kind_of(root.kind), bytes, bytes_max })
 }
@@ -49,7 +52,7 @@ pub fn kind_of(kind: EntryKind) -> ContentKind {
 }
 
 struct Counting {
-    blocks: BlockStore,
+    blocks: Stored,
     budget: Budget,
     reads: std::cell::Cell<u64>,
     read_bytes: std::cell::Cell<u64>,

@@ -20,7 +20,9 @@ pub mod read;
 mod serve;
 
 pub use find::{FindBlocks, FindError, FindSome, stored, stored_range};
-pub use import::{ImportPlan, Imported, ImportedBlocks, import_blocking, store_tree, sync_import};
+pub use import::{
+    ImportPlan, Imported, ImportedBlocks, import_blocking, store_tree, sync_import, verified,
+};
 pub use serve::{ServeBlocks, ServeHave, ServeProof, prove};
 
 /// What the actor is made of; everything in it survives its restarts.

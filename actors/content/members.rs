@@ -1,18 +1,21 @@
 //! The other members, as whoever lacks blocks asks them: the shell around [`ipfs_kit_core::content::fetch`].
 
 use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, verify};
+use ipfs_kit_core::access::Secret;
 use ipfs_kit_core::content::fetch::{
     Asked, Config, Facts, Fetch, Given, Kind, Next, Question, TOLD_MS,
 };
 use ipfs_kit_core::content::silence::Silences;
-use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::id::{Audience, NodeId};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
 use ipfs_kit_core::proto::{Request, Response};
+use ipfs_kit_core::rights;
 use ipfs_kit_core::role::probe::Samples;
 use tokio::time::Instant;
 
@@ -26,6 +29,9 @@ const RATED_BYTES_MIN: usize = 1 << 20;
 /// A root, and names below it.
 pub type DagPath = (ipfs_kit_core::id::Cid, Vec<Vec<u8>>);
 
+/// On a leecher, the last token with which each audience has read.
+pub type Grants = Shared<BTreeMap<Audience, Secret>>;
+
 /// See the module; clones share what they know of who answers.
 #[derive(Clone)]
 pub struct Members {
@@ -38,6 +44,7 @@ pub struct Members {
     /// How fast blocks came, in bytes a second.
     rates: Shared<Samples>,
     since: Instant,
+    pub grants: Grants,
 }
 
 /// A member's answer.
@@ -60,7 +67,16 @@ impl Members {
         rates: Shared<Samples>,
     ) -> Self {
         let silences = Shared::new(Silences::new());
-        Self { node, rpc, view, told, silences, rates, since: Instant::now() }
+        Self {
+            node,
+            rpc,
+            view,
+            told,
+            silences,
+            rates,
+            since: Instant::now(),
+            grants: Grants::default(),
+        }
     }
 
     /// A fetch from holders of a root, best first.
@@ -103,12 +119,13 @@ impl Members {
             blocks.len() == 1 && self.view.read(|it| it.level().has(Feature::PathRequests))
         });
         let cids = blocks.iter().map(ipfs_kit_core::id::Cid::from).collect();
-        let request = match (kind, path.cloned()) {
-            (Kind::Blocks, Some((root, names))) => {
+        let request = match (kind, self.token_for(node, blocks), path.cloned()) {
+            (Kind::Blocks, Some(token), _) => Request::PrivateBlocks { token, cids },
+            (Kind::Blocks, None, Some((root, names))) => {
                 Request::Path { root, names, from: blocks[0].into() }
             }
-            (Kind::Blocks, None) => Request::Blocks { cids },
-            (Kind::Have, _) => Request::Have { cids },
+            (Kind::Blocks, None, None) => Request::Blocks { cids },
+            (Kind::Have, ..) => Request::Have { cids },
         };
         let within = Duration::from_millis(answer_ms);
         let begun = Instant::now();
@@ -133,6 +150,17 @@ impl Members {
             Err(_) => silences.fell_silent(now_ms, node, times_silent),
         });
         (question, reply)
+    }
+
+    /// The token that a leecher shows for private blocks, though never to another leecher.
+    fn token_for(&self, node: NodeId, blocks: &[Cid]) -> Option<Secret> {
+        let audience = Audience::of(blocks.first()?)?;
+        let is_trusted = |node| {
+            self.view
+                .read(|view| view.members().get(&node).map(|it| rights::is_trusted(it.spec.role)))
+        };
+        let is_shown = is_trusted(node)? && !is_trusted(self.node)?;
+        self.grants.read(|grants| grants.get(&audience).copied()).filter(|_| is_shown)
     }
 
     /// Small answers say how far a member is, not how much the way carries.

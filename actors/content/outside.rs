@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::private::Audience;
 use ipfs_kit_core::content::fetch::Asked;
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use tokio::time::Instant;
@@ -91,6 +92,11 @@ impl Outside {
         !self.has_public_source() && self.remotes.is_empty()
     }
 
+    /// Whether [`Outside::bring`] may find anything for a root.
+    pub fn has_source_for(&self, root: &Cid) -> bool {
+        !self.is_empty() || Audience::of(root).is_some()
+    }
+
     /// Whether there are gateways or the IPFS network. That is fixed, whereas remotes come and go.
     pub fn has_public_source(&self) -> bool {
         !self.gateways.is_empty() || self.bitswap.is_some()
@@ -103,6 +109,9 @@ impl Outside {
 
     /// Those of these blocks that can be had, verified and in any order, and who lacked the first one.
     pub async fn blocks(&self, cids: &[Cid]) -> (Vec<(Cid, Bytes)>, Missed) {
+        if cids.iter().any(|cid| Audience::of(cid).is_some()) {
+            return Default::default();
+        }
         let (mut found, gateways) = self.gateways.blocks(cids).await;
         let mut missed = Missed { gateways, ..Missed::default() };
         let is_found = |cid: &Cid| found.iter().any(|(found, _)| found == cid);
@@ -120,7 +129,8 @@ impl Outside {
     }
 
     /// Stores what the sources have of the DAG under `root`, durably, beginning with the missing block `first`.
-    /// `origins` are IPFS peers to dial. Dropping the future cancels it; what came is kept.
+    /// `origins` are IPFS peers to dial. A private DAG comes only from the cluster and its remotes. Dropping
+    /// the future cancels it; what came is kept.
     ///
     /// # Errors
     /// The store can't take it, the content is not valid, or the node is stopping.
@@ -132,8 +142,8 @@ impl Outside {
         to: Destination<'_>,
     ) -> Result<(Transferred, Missed), TransferError> {
         let (from_remotes, has_remote_failed) = self.remotes.bring(root, first, to).await?;
-        if from_remotes.blocks > 0 && !has_remote_failed {
-            return Ok((from_remotes, Missed::default()));
+        if from_remotes.blocks > 0 && !has_remote_failed || Audience::of(root).is_some() {
+            return Ok((from_remotes, Missed { has_remote_failed, ..Missed::default() }));
         }
         let (mut came, gateways) = self.gateways.bring(first, to).await?;
         came += from_remotes;

@@ -11,6 +11,7 @@ use futures_util::StreamExt;
 use futures_util::future::{FutureExt, LocalBoxFuture};
 use futures_util::stream::FuturesUnordered;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::private::Audience;
 use ipfs_kit_core::content::fetch::{Config, Fetch, Given, Kind, Next, Question};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::FetchSource;
@@ -32,6 +33,8 @@ use holders::OtherHolders;
 
 /// Why a block is not to be had where nobody was asked for it.
 const NOBODY_ELSE: &str = "no other member has it";
+
+pub const NEVER_OUTSIDE: &str = "a private pin is not fetched from outside the cluster";
 
 /// What a transfer needs.
 #[derive(Clone)]
@@ -71,6 +74,7 @@ impl Transfer {
             fetch: self.members.fetch(Config::COPY, sources),
             under_way: FuturesUnordered::new(),
             purpose,
+            has_outside: self.outside.has_source_for(root),
             lacking: None,
             last: NOBODY_ELSE.to_owned(),
         };
@@ -89,6 +93,8 @@ impl Transfer {
                 progress.set_source(FetchSource::Members);
                 if missed.network.is_some() || missed.has_remote_failed {
                     members.last = format!("{NOBODY_ELSE}{}", missed.network_text());
+                } else if Audience::of(root).is_some() {
+                    members.last = format!("{NOBODY_ELSE}; {NEVER_OUTSIDE}");
                 }
                 done += came;
                 has_more = came.blocks > 0;
@@ -156,6 +162,7 @@ struct FromMembers<'a> {
     fetch: Fetch,
     under_way: FuturesUnordered<LocalBoxFuture<'static, Answer>>,
     purpose: Purpose,
+    has_outside: bool,
     /// The block for which it has given up, and which has to come from outside.
     lacking: Option<Cid>,
     /// Why the last question brought nothing, for people.
@@ -170,10 +177,10 @@ impl Source for FromMembers<'_> {
     }
 
     async fn next(&mut self, more: Vec<Cid>) -> Delivery {
-        let Transfer { members, outside, pace, .. } = self.transfer;
+        let Transfer { members, pace, .. } = self.transfer;
         self.fetch.want(more);
         while pace.wait(self.purpose).is_none() {
-            match members.next(&mut self.fetch, !outside.is_empty()) {
+            match members.next(&mut self.fetch, self.has_outside) {
                 Next::Ask(questions) => {
                     let ask = |question| self.transfer.ask(self.purpose, question).boxed_local();
                     self.under_way.extend(questions.into_iter().map(ask));

@@ -12,18 +12,20 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, CidRequest, FilesChanged, FilesChcidRequest, FilesChmodRequest, FilesCpRequest,
-    FilesMkdirRequest, FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles, PinAddRequest,
+    FilesMkdirRequest, FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles, Nothing,
+    PinAddRequest,
 };
 use ipfs_kit_handlers::adding::options::{cid_version, hash_function};
 use ipfs_kit_handlers::deny::check_not_denied;
 use ipfs_kit_handlers::fetching::inspect_dag;
+use ipfs_kit_handlers::private::{locate, stays_private};
 use ipfs_kit_handlers::refs::resolve_cid;
-use ipfs_kit_handlers::{Caller, Context, failure};
+use ipfs_kit_handlers::{Caller, Context, Privacy, failure};
 
 use crate::Files;
 use crate::edit::Edit;
 use crate::replicate::replicate_ahead;
-use crate::tree::{bad_path, parse_path};
+use crate::tree::{audience_of, bad_path, parse_path};
 use crate::writer::edit_files;
 
 const MODE_MAX: u32 = 0o7777;
@@ -54,18 +56,24 @@ pub(crate) async fn link_content(
     caller: Caller,
 ) -> Result<FilesChanged, Failure> {
     check_not_denied(&service.ctx, &cid)?;
-    let guard = service.ctx.guards.guard(cid.to_cid());
-    let fetched = service
-        .ctx
-        .holders
-        .fetch(&service.ctx, &PinAddRequest::of(cid.clone()), Owner::Files)
-        .await?;
-    if fetched.is_none() && matches!(inspect_dag(&service.ctx, &cid).await?, Look::Absent(_)) {
-        let request = CidRequest { cid: cid.clone() };
-        let pin = service.ctx.ask::<ops::PinStatus>(request.clone()).await;
+    let (ctx, mut audience) = (&*service.ctx, None);
+    if !ctx.privacy(|privacy| privacy.is_unused()) {
+        let head = ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller.anew()).await?;
+        audience = audience_of(ctx, &head, caller)?;
+        if audience.is_none() && locate(ctx, &cid, caller).await?.is_private() {
+            return Err(stays_private(&cid).hint("make the files private first: `files.private`"));
+        }
+    }
+    let (cid, stored) = (cid.public(), cid.for_audience(audience));
+    let guard = ctx.guards.guard(stored.to_cid());
+    let fetched = ctx.holders.fetch(ctx, &PinAddRequest::of(stored.clone()), Owner::Files).await?;
+    if fetched.is_none() && matches!(inspect_dag(ctx, &stored).await?, Look::Absent(_)) {
+        let request = CidRequest { cid: stored };
+        let pin = ctx.ask::<ops::PinStatus>(request.clone()).await;
         if !pin.is_ok_and(|pin| !pin.direct && pin.replicas_live > 0) {
             // Fails on a missing block, for which the holders would search for minutes.
-            service.ctx.ask::<ops::DagStat>(request).await?;
+            let privacy = audience.map_or(Privacy::Public, Privacy::Within);
+            ctx.ask_for::<ops::DagStat>(request, Caller { privacy, ..caller.anew() }).await?;
         }
     }
     let expected = expected.map(|expected| Box::new(expected.to_cid()));

@@ -86,10 +86,7 @@ pub(crate) struct Queued {
     pub(crate) reply: oneshot::Sender<Result<FilesChanged, Failure>>,
 }
 
-/// Who commits a caller's edits. The leader verifies and records a named token; everybody else acts as this node.
+/// Who commits a caller's edits. The leader verifies a credential, and records a named token.
 pub(crate) fn files_caller(ctx: &Context, caller: Caller) -> Caller {
-    match caller.credential {
-        Some(Credential::Token(_) | Credential::Delegated(_)) => caller,
-        Some(Credential::Anonymous) | None => ctx.local_caller(),
-    }
+    if caller.credential.is_some() { caller } else { ctx.local_caller() }
 }

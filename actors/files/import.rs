@@ -58,7 +58,7 @@ pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure>
                 namespace: former_files(ctx, &files::key(head.owner))?,
                 ..head.clone()
             };
-            let snapshot = snapshot(ctx, own).await?;
+            let snapshot = snapshot(ctx, own, caller).await?;
             let built = build_root(ctx, &snapshot, Vec::new()).await?;
             let (head, built) = (&head, &built);
             let send = |Caller { request, .. }| async move {
@@ -104,11 +104,16 @@ async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
     let namespace = former_files(&service.ctx, &key)?;
     let Some(root) = namespace.root().cloned() else { return Ok(()) };
     let (ctx, item) = (&*service.ctx, offer_key(&key, &root));
-    if is_incomplete(ctx, &root).await? {
+    if root.is_private() || is_incomplete(ctx, &root).await? {
         keep_present(ctx, vec![(root.clone(), false)]).await?;
         offer_once(ctx, &item, |caller| pin_recovered(ctx, root, caller)).await?;
     } else {
-        let workspace = workspace(&service.ctx, Vec::new(), service.ctx.local_caller().farthest());
+        let workspace = workspace(
+            &service.ctx,
+            Vec::new(),
+            service.ctx.local_caller().farthest(),
+            Default::default(),
+        );
         let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
         if stat.1?.links > 0 {
             offer_once(ctx, &item, |caller| link_imported(service, root, &key, caller)).await?;
@@ -127,7 +132,7 @@ async fn is_incomplete(ctx: &Context, root: &Cid) -> Result<bool, Failure> {
     }
 }
 
-/// A tree that lacks a block cannot be linked. A pin keeps what is left of it, and shows that it is incomplete.
+/// A tree that is private or lacks a block cannot be linked. A pin keeps what there is of it.
 async fn pin_recovered(ctx: &Context, root: Cid, caller: Caller) -> Result<(), Failure> {
     // Without an origin, which would promise the whole tree.
     let mut pin = PinAddRequest {
@@ -138,7 +143,7 @@ async fn pin_recovered(ctx: &Context, root: Cid, caller: Caller) -> Result<(), F
     // Its owner may have declined the default remote.
     marks::toggle(&mut pin.metadata, marks::NO_REMOTE, true);
     let root = ctx.ask_for::<ops::PinAdd>(pin, caller).await?.cid;
-    tracing::warn!(%root, "mutable files from before this node joined lack a block; pinned as {RECOVERED}");
+    tracing::warn!(%root, "mutable files from before this node joined are private or lack a block; pinned as {RECOVERED}");
     Ok(())
 }
 

@@ -22,6 +22,7 @@ use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{index, query};
 use ipfs_kit_handlers::pin_spec::wanted;
 use ipfs_kit_handlers::pins::{PassedOver, check_leecher_limits, passed_over, place_beside};
+use ipfs_kit_handlers::private::{own_audience, register};
 use ipfs_kit_handlers::pushes::commit_pushed;
 use ipfs_kit_handlers::quotas::{limiting_leecher, measure_for, measure_for_caller};
 use ipfs_kit_handlers::refusals::not_pinned;
@@ -50,9 +51,17 @@ fn release_turn(service: &Files, caller: Caller) -> Result<(), Failure> {
     Ok(())
 }
 
-fn check_files_owner(ctx: &Context, owner: Owner, caller: Caller) -> Result<(), Failure> {
-    if ctx.owner(caller)? == owner {
-        return Ok(());
+/// Whether a caller may give a namespace this root. Nobody's files are private for anybody else.
+async fn check_root(
+    ctx: &Context,
+    owner: Owner,
+    root: &Cid,
+    caller: Caller,
+) -> Result<(), Failure> {
+    if ctx.owner(caller)? == owner
+        && (!root.is_private() || root.audience() == own_audience(ctx, caller))
+    {
+        return register(ctx, root.audience(), caller).await;
     }
     let message = format!("the mutable files of {owner} are not this member's");
     Err(failure(Code::NotPermitted, message).hint("if its role has just changed, try again"))
@@ -180,7 +189,7 @@ impl Handles<ops::FilesStage, Caller> for Files {
     async fn handle(&self, request: FilesStageRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let cluster = &self.ctx.cluster;
         let (owner, root) = (request.owner, request.root.clone());
-        check_files_owner(&self.ctx, owner, caller)?;
+        check_root(&self.ctx, owner, &root, caller).await?;
         cluster.right_of_way.note_waiter();
         measure_for_caller(&self.ctx, caller).await;
         let leecher = limiting_leecher(&self.ctx, caller)?;
@@ -206,7 +215,7 @@ impl Handles<ops::FilesCommit, Caller> for Files {
         caller: Caller,
     ) -> Result<Nothing, Failure> {
         let FilesCommitRequest { owner, from, root, commit } = request;
-        check_files_owner(&self.ctx, owner, caller)?;
+        check_root(&self.ctx, owner, &root, caller).await?;
         if let Owner::User(user) = owner {
             Box::pin(measure_for(&self.ctx, user, Some(&root))).await;
         }
@@ -225,7 +234,8 @@ impl Handles<ops::FilesPush, Caller> for Files {
     ) -> Result<FilesPushed, Failure> {
         let FilesPushRequest { commit, dag_size_bytes, blocks } = request;
         let FilesCommitRequest { owner, from, root, commit } = commit;
-        let leecher = check_files_owner(&self.ctx, owner, caller)
+        let leecher = check_root(&self.ctx, owner, &root, caller)
+            .await
             .and_then(|()| limiting_leecher(&self.ctx, caller));
         let plan = |state: &ClusterState, now_ms, avoid: &PassedOver| {
             let staged = FilesStageRequest { owner, root: root.clone(), dag_size_bytes };

@@ -7,6 +7,7 @@ mod change;
 mod edit;
 pub mod import;
 mod leader;
+mod private;
 mod queue;
 mod read;
 mod replicate;

@@ -9,11 +9,12 @@ use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::mfs::{MfsPath, Stat, Tree};
 use ipfs_kit_content::name;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Audience, Cid};
 use ipfs_kit_core::ops::{
     self, ContentInfo, FileStat, FilesFlushed, FilesPathRequest, Handles, LsPage, LsRequest, Opens,
 };
 use ipfs_kit_handlers::content::{kind_name, kind_of, list_directory, open_file};
+use ipfs_kit_handlers::private::access;
 use ipfs_kit_handlers::refs::resolve_cid;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -30,7 +31,7 @@ pub(crate) struct Found {
 
 impl Found {
     fn path(&self) -> String {
-        Cid::from(self.stat.cid).to_string()
+        Cid::from(self.stat.cid).for_audience(Audience::of(self.root.root())).to_string()
     }
 
     fn named(&self, entry: ContentInfo) -> ContentInfo {
@@ -58,14 +59,16 @@ pub(crate) async fn find_file(
 
 impl Handles<ops::FilesStat, Caller> for Files {
     async fn handle(&self, request: FilesPathRequest, caller: Caller) -> Result<FileStat, Failure> {
-        let stat = if request.path.starts_with("/ipfs/") {
-            let (cid, workspace) = (
-                resolve_cid(&self.ctx, &request.path, caller).await?,
-                workspace(&self.ctx, Vec::new(), caller.farthest()),
-            );
-            workspace.run(cid.to_cid(), |cid, local| Tree::stat_cid(*cid, local)).await?.1?
+        let (stat, private) = if request.path.starts_with("/ipfs/") {
+            let cid = resolve_cid(&self.ctx, &request.path, caller).await?;
+            let access = access(&self.ctx, &cid, caller);
+            let workspace = workspace(&self.ctx, Vec::new(), caller.farthest(), access.clone());
+            let stat =
+                workspace.run(cid.public().to_cid(), |cid, local| Tree::stat_cid(*cid, local));
+            (stat.await?.1?, access.audience().is_some())
         } else {
-            find_file(&self.ctx, parse_path(&request.path)?, caller).await?.stat
+            let found = find_file(&self.ctx, parse_path(&request.path)?, caller).await?;
+            (found.stat, Audience::of(found.root.root()).is_some())
         };
         let mtime = stat.attributes.mtime;
         Ok(FileStat {
@@ -77,6 +80,7 @@ impl Handles<ops::FilesStat, Caller> for Files {
             mode: stat.attributes.mode,
             mtime_s: mtime.map(|mtime| mtime.seconds),
             mtime_ns: mtime.and_then(|mtime| mtime.nanoseconds),
+            private,
         })
     }
 }

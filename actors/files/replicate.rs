@@ -36,6 +36,13 @@ pub(crate) struct Built {
     pub(crate) results: Vec<Result<(), Failure>>,
 }
 
+impl Built {
+    /// A root that no edit has made.
+    pub(crate) fn of(root: Whole, dag_size_bytes: u64) -> Self {
+        Self { root, dag_size_bytes, blocks: None, results: Vec::new() }
+    }
+}
+
 /// Applies edits in order. One that fails leaves the tree as it was.
 pub(crate) async fn build_root(
     ctx: &Context,
@@ -58,7 +65,7 @@ pub(crate) async fn build_root(
         Tree::stat_cid(root?, local)
     });
     let stat = flushed.await?.1?;
-    let root = ctx.guards.guard(stat.cid).written_through(&workspace.store).whole();
+    let root = ctx.guards.guard(workspace.key(&stat.cid)).written_through(&workspace.store).whole();
     let blocks = workspace.written.write(Option::take);
     Ok(Built { root, blocks, dag_size_bytes: stat.dag_size_bytes, results })
 }

@@ -17,6 +17,7 @@ use ipfs_kit_core::remote::files::Progress;
 use ipfs_kit_core::remote::objects::Marker;
 use ipfs_kit_core::remote::rows;
 use ipfs_kit_handlers::content::content_stat;
+use ipfs_kit_handlers::private::stays_private;
 use ipfs_kit_handlers::reach::has_failed_disk;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -49,12 +50,13 @@ impl Handles<ops::FilesReset, Caller> for Files {
         for root in [lost].into_iter().chain(copied.iter().rev().map(|it| &it.root)) {
             match remains_of(&self.ctx, root, request.force).await? {
                 Remains::All if root == lost => return Err(not_lost()),
+                Remains::All if root.is_private() && !lost.is_private() => {
+                    return Err(stays_private(root));
+                }
                 Remains::All => {
-                    self.ctx
-                        .holders
-                        .fetch(&self.ctx, &PinAddRequest::of(root.clone()), Owner::Files)
-                        .await?;
-                    newest = Some(Box::new(root.to_cid()));
+                    let request = PinAddRequest::of(root.for_audience(lost.audience()));
+                    self.ctx.holders.fetch(&self.ctx, &request, Owner::Files).await?;
+                    newest = Some(Box::new(root.public().to_cid()));
                     break;
                 }
                 Remains::Part if !request.force => {
@@ -66,7 +68,13 @@ impl Handles<ops::FilesReset, Caller> for Files {
                 Remains::Part | Remains::Nothing => {}
             }
         }
-        edit_files(self, Arc::new(Edit::Reset(Box::new(lost.to_cid()), newest)), None, caller).await
+        edit_files(
+            self,
+            Arc::new(Edit::Reset(Box::new(lost.public().to_cid()), newest)),
+            None,
+            caller,
+        )
+        .await
     }
 }
 

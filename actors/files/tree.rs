@@ -6,10 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Guard;
-use ipfs_kit_actors::content::ipfs::FindError;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::ipfs::read::{Access, Blocks, Error};
+use ipfs_kit_actors::content::ipfs::{FindError, verified};
 use ipfs_kit_actors::content::members::DagPath;
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
@@ -17,6 +16,7 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Block, Cid};
 use ipfs_kit_content::import::{BlockSink, SinkError};
 use ipfs_kit_content::mfs::{BadPath, MfsError, MfsPath, Tree};
+use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_content::profile::DagShape;
 use ipfs_kit_content::read::{BlockSource, SourceError};
 use ipfs_kit_core::cache::figures::Tier;
@@ -25,9 +25,10 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, FilesHead, Nothing, PushedBlocks};
 use ipfs_kit_handlers::cars::put_failure;
 use ipfs_kit_handlers::content::read_failure;
+use ipfs_kit_handlers::private::{grant, is_default, writable};
 use ipfs_kit_handlers::refusals::stopping;
 use ipfs_kit_handlers::{Caller, Context, failure};
-use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
+use ipfs_kit_store::blocks::{BlockStore, GetError, PutError};
 
 use crate::edit::PARAMS;
 
@@ -37,6 +38,7 @@ type Written = Shared<Option<PushedBlocks>>;
 /// This node's store, and the blocks that were fetched for one step.
 pub(crate) struct Local {
     store: BlockStore,
+    access: Access,
     fetched: BTreeMap<Cid, Bytes>,
     written: Written,
 }
@@ -46,6 +48,7 @@ impl Local {
     pub(crate) fn for_removal(&self) -> Self {
         Self {
             store: self.store.for_removal(),
+            access: self.access.clone(),
             fetched: self.fetched.clone(),
             written: self.written.clone(),
         }
@@ -57,7 +60,7 @@ impl BlockSource for Local {
         if let Some(block) = self.fetched.get(cid) {
             return Ok(Some(block.clone()));
         }
-        match self.store.get(*cid) {
+        match self.store.get(self.access.key(cid)) {
             // Another member may have an intact copy.
             Err(GetError::Corrupt { .. }) => Ok(None),
             read => read.map_err(SourceError::new),
@@ -73,12 +76,13 @@ impl BlockSink for Local {
     fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
         self.written.write(|written| {
             written.take_if(|written| {
-                written.0.extend(blocks.iter().map(|it| (it.cid.into(), it.data.clone())));
+                written.0.extend(
+                    blocks.iter().map(|it| (self.access.key(&it.cid).into(), it.data.clone())),
+                );
                 !written.is_small()
             })
         });
-        let verified = |block: Block| checked_block(block.cid, block.data);
-        let blocks: Vec<VerifiedBlock> = blocks.into_iter().map(verified).collect();
+        let blocks = verified(self.access.audience(), blocks);
         self.store.put_verified(&blocks).map(drop).map_err(SinkError::new)
     }
 }
@@ -94,6 +98,11 @@ pub(crate) struct Workspace {
 }
 
 impl Workspace {
+    /// The CID under which it stores a block.
+    pub(crate) fn key(&self, cid: &Cid) -> Cid {
+        self.remote.access.key(cid)
+    }
+
     /// Repeats `step` until it has all its blocks. The state is returned even if the step fails; the outer error means
     /// that the node is stopping.
     pub(crate) async fn run<S, R, F>(
@@ -111,6 +120,7 @@ impl Workspace {
             step,
             Local {
                 store: self.store.clone(),
+                access: self.remote.access.clone(),
                 fetched: BTreeMap::new(),
                 written: self.written.clone(),
             },
@@ -147,6 +157,11 @@ pub(crate) struct Snapshot {
 }
 
 impl Snapshot {
+    /// Whose the files are, if they are private.
+    pub(crate) fn audience(&self) -> Option<Audience> {
+        Audience::of(self.root.root())
+    }
+
     /// For a reader of this path alone.
     pub(crate) fn along(mut self, path: &MfsPath) -> Self {
         let names = path.names().iter().map(|name| name.clone().into_bytes());
@@ -158,15 +173,20 @@ impl Snapshot {
         shape
             .apply(PARAMS)
             .map_err(MfsError::from)
-            .and_then(|params| Tree::open(*self.root.root(), params))
+            .and_then(|params| Tree::open(private::public(self.root.root()), params))
             .map_err(tree_failure)
     }
 }
 
-pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>, farthest: Tier) -> Workspace {
+pub(crate) fn workspace(
+    ctx: &Context,
+    sources: Vec<NodeId>,
+    farthest: Tier,
+    access: Access,
+) -> Workspace {
     let (ipfs, tiers) = (ctx.ipfs.clone(), ctx.tiers.clone());
     let purpose = Purpose::Read(Shared::default());
-    let remote = Blocks { ipfs, sources: Shared::new(sources), tiers, purpose, farthest };
+    let remote = Blocks { ipfs, sources: Shared::new(sources), tiers, purpose, farthest, access };
     let (store, executor) = (ctx.blocks.for_upload(), ctx.executor.clone());
     Workspace {
         store,
@@ -180,13 +200,30 @@ pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>, farthest: Tier) -> 
 /// The caller's namespace, with every acknowledged change.
 pub(crate) async fn latest_files(ctx: &Context, caller: Caller) -> Result<Snapshot, Failure> {
     let head = ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await?;
-    let mut snapshot = snapshot(ctx, head).await?;
+    let mut snapshot = snapshot(ctx, head, caller).await?;
     snapshot.workspace.remote.farthest = caller.farthest();
     Ok(snapshot)
 }
 
-pub(crate) async fn snapshot(ctx: &Context, head: FilesHead) -> Result<Snapshot, Failure> {
-    let workspace = workspace(ctx, head.holders.clone(), Tier::Remote);
+/// The audience of a namespace. One that was never written to has its owner's default.
+pub(crate) fn audience_of(
+    ctx: &Context,
+    head: &FilesHead,
+    caller: Caller,
+) -> Result<Option<Audience>, Failure> {
+    let is_private =
+        head.namespace.root().map_or_else(|| is_default(ctx, caller), |it| it.is_private());
+    is_private.then(|| writable(ctx, caller)).transpose()
+}
+
+pub(crate) async fn snapshot(
+    ctx: &Context,
+    head: FilesHead,
+    caller: Caller,
+) -> Result<Snapshot, Failure> {
+    let audience = audience_of(ctx, &head, caller)?;
+    grant(ctx, audience, caller);
+    let workspace = workspace(ctx, head.holders.clone(), Tier::Remote, Access::within(audience));
     let committed = head.namespace.root().map(|root| root.to_cid());
     let root = match committed {
         Some(root) => ctx.guards.guard(root),
@@ -195,7 +232,7 @@ pub(crate) async fn snapshot(ctx: &Context, head: FilesHead) -> Result<Snapshot,
             let empty = Tree::empty(PARAMS).map_err(tree_failure)?;
             let (_, root) =
                 workspace.run(empty, |tree, local| tree.flush(&local.for_removal())).await?;
-            ctx.guards.guard(root?)
+            ctx.guards.guard(workspace.key(&root?))
         }
     };
     Ok(Snapshot { head, root, workspace })

@@ -57,7 +57,8 @@ async fn write_large(
         (piece, is_last) = next_piece(&mut rest).await?;
     }
     let written = workspace.run(writer, |writer, local| writer.finish(local, local)).await?.1?;
-    let guard = service.ctx.guards.guard(written.cid()).written_through(&workspace.store);
+    let guard =
+        service.ctx.guards.guard(workspace.key(&written.cid())).written_through(&workspace.store);
     let edit = Arc::new(Edit::FinishWrite(Box::new(written)));
     replicate_ahead(&service.ctx, Arc::clone(&edit), caller).await?;
     edit_files(service, edit, Some(guard), caller).await

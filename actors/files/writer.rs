@@ -13,7 +13,7 @@ use ipfs_kit_actors::service::{Runner, Service};
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::Verdict;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Audience, Cid};
 use ipfs_kit_core::ops::{self, FilesChanged, FilesCommitRequest, FilesHead, Nothing};
 use ipfs_kit_handlers::authentication::authenticate;
 use ipfs_kit_handlers::{Caller, Context, failure};
@@ -139,7 +139,7 @@ async fn attempt_commit(
     batch: &[Queued],
     caller: Caller,
 ) -> Result<Option<Committed>, Failure> {
-    let (snapshot, built) = match apply(ctx, head.clone(), batch).await {
+    let (snapshot, built) = match apply(ctx, head.clone(), batch, caller).await {
         // An old root may have been collected.
         Err(_) if matches!(is_current(ctx, &head, caller).await, Ok(false)) => return Ok(None),
         applied => applied?,
@@ -160,8 +160,17 @@ async fn apply(
     ctx: &Context,
     head: FilesHead,
     batch: &[Queued],
+    caller: Caller,
 ) -> Result<(Snapshot, Built), Failure> {
-    let snapshot = snapshot(ctx, head).await?;
+    let snapshot = snapshot(ctx, head, caller).await?;
+    let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
+    if contents.any(|content| Audience::of(content.root()) != snapshot.audience()) {
+        return Err(failure(
+            Code::Conflict,
+            "the files were made private or public meanwhile".into(),
+        )
+        .hint("nothing was changed; try again"));
+    }
     // From here on, the new root's proof notices a disk that fails.
     let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
     contents.try_for_each(Guard::check).map_err(|error| failure(Code::Store, error.to_string()))?;

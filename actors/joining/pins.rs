@@ -14,14 +14,19 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::claim::{Claim, Owner, Source, UserId, joining};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_core::records::TableId;
+use ipfs_kit_core::private;
+use ipfs_kit_core::records::{TableId, Write};
 use ipfs_kit_files::import::bring_files;
 use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{former_accounts, former_rows, remove_former_rows};
+use ipfs_kit_handlers::offers::offer_once;
+use ipfs_kit_handlers::records::write_records;
+use ipfs_kit_handlers::tasks::check_level;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use ipfs_kit_names::follows::bring_follows;
 use ipfs_kit_names::records::bring_names;
@@ -103,6 +108,7 @@ async fn bring_once(
 ) -> Result<Vec<Failure>, Failure> {
     let (ctx, mut after) = (&*service.ctx, None);
     let _handover = ctx.handover_lock.lock().await;
+    let defaults = offer_defaults(ctx).await.err();
     let (users, mut refused) = (bring_users(ctx, cluster).await.err(), None);
     loop {
         let own = ctx
@@ -114,7 +120,7 @@ async fn bring_once(
         after = Some(last.clone());
         let mut by_user = BTreeMap::<_, BTreeMap<_, _>>::new();
         for (cid, label) in own {
-            by_user.entry(recovered_user(ctx, &label).await?).or_default().insert(cid, label);
+            by_user.entry(recovered_user(ctx, &cid, &label)?).or_default().insert(cid, label);
         }
         let mut answers = Vec::new();
         for (user, own) in by_user {
@@ -139,19 +145,28 @@ async fn bring_once(
     }
     let (rules, names) = (rules.offer(ctx).await.err(), offer_names(ctx).await.err());
     let follows = offer_follows(ctx).await.err();
-    Ok([users, refused, claims, files, rules, names, follows].into_iter().flatten().collect())
+    Ok([defaults, users, refused, claims, files, rules, names, follows]
+        .into_iter()
+        .flatten()
+        .collect())
 }
 
-/// The user whose files a recovered root held. One who was added since the restore may have that number by chance.
-async fn recovered_user(ctx: &Context, label: &Label) -> Result<Option<UserId>, Failure> {
-    let user = FilesRoot::user_in(&label.metadata).filter(|_| label.source() == Source::Recovered);
-    let Some(user) = user else { return Ok(None) };
+/// The user whose files or private content a recovered root held. One who was added since the restore may have the
+/// same number by chance.
+fn recovered_user(ctx: &Context, root: &Cid, label: &Label) -> Result<Option<UserId>, Failure> {
+    let user = FilesRoot::user_in(&label.metadata);
+    if label.source() != Source::Recovered || user.is_none() && !root.is_private() {
+        return Ok(None);
+    }
     let (index, epoch) = ctx.view().read(|view| (view.index(), view.epoch()));
     let role = ctx.standing(ctx.local_caller())?.1;
     if index == 0 {
         return Err(failure(Code::NotReady, "the cluster's users are not known here yet".into()));
     }
-    let user = ctx.known_accounts(|accounts| accounts.user(user));
+    let user = ctx.known_accounts(|accounts| match root.audience() {
+        Some(audience) => accounts.user_with(audience),
+        None => accounts.user(user?),
+    });
     Ok(user.filter(|it| it.created_ms < epoch && role != Role::Leecher).map(|it| it.id))
 }
 
@@ -284,4 +299,25 @@ async fn offer_follows(ctx: &Context) -> Result<(), Failure> {
     let follows = former_rows(ctx, TableId::FOLLOWS);
     bring_follows(ctx, &follows).await?;
     remove_former_rows(ctx, &follows).await
+}
+
+/// A cluster inherits the defaults for new content from the node that has created it. Shares end.
+async fn offer_defaults(ctx: &Context) -> Result<(), Failure> {
+    let mut rows = former_rows(ctx, TableId::PRIVATE);
+    rows.retain(|row| row.key.starts_with(private::DEFAULT));
+    for row in &rows {
+        if ctx.cluster.node != NodeId::FIRST {
+            tracing::warn!(
+                row.key,
+                "the cluster's defaults for private content replace this node's"
+            );
+            continue;
+        }
+        check_level(ctx, Feature::Private, "private content").await?;
+        let writes =
+            vec![Write { key: row.key.clone(), value: Some(row.value.clone()), expected: None }];
+        let send = |caller| write_records(ctx, TableId::PRIVATE, writes, caller);
+        offer_once(ctx, &format!("private/{}", row.key), send).await?;
+    }
+    remove_former_rows(ctx, &rows).await
 }

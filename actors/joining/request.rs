@@ -5,6 +5,7 @@ use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{PathRequest, PinAddRequest};
 use ipfs_kit_core::pin::direct;
@@ -27,9 +28,10 @@ pub(crate) async fn request_of(
         marks::toggle(&mut label.metadata, marks::NO_REMOTE, true);
     } else if !direct::is_direct(&label.metadata) {
         // By name, so that a claim without them is not taken for this one.
-        cluster
-            .view
-            .read(|view| marks::default_to(&mut label.metadata, rows::in_records(view.records())));
+        cluster.view.read(|view| {
+            let all = rows::in_records(view.records());
+            marks::default_to(&mut label.metadata, all.filter(|it| it.kind.may_hold(&cid)));
+        });
     }
     // What is no file and no folder can be kept as well.
     let stat =
@@ -49,6 +51,7 @@ pub(crate) async fn request_of(
         size_bytes: stat.as_ref().and_then(|info| info.size_bytes),
         kind: stat.map(|info| info.kind).unwrap_or_default(),
         origin: Some(cluster.node).filter(stays),
+        private: ctx.level().has(Feature::Private).then_some(cid.is_private()),
         ..PinAddRequest::of(cid)
     }
 }

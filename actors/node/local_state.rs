@@ -45,7 +45,10 @@ type Log = (Arc<RaftLog>, Checkpoints);
 
 /// Whether a former standalone node has anything left for its cluster.
 pub fn has_to_offer(state: &ClusterState) -> bool {
-    has_user_data(state) || has_rows(state, &[TableId::ACCOUNTS, TableId::AUDIT])
+    let mut private = state.records().after(TableId::PRIVATE, "");
+    has_user_data(state)
+        || has_rows(state, &[TableId::ACCOUNTS, TableId::AUDIT])
+        || private.any(|row| row.key.starts_with(ipfs_kit_core::private::DEFAULT))
 }
 
 /// Whether it has pins, files, users, names or denylist rules.

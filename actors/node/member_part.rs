@@ -287,6 +287,7 @@ impl ClusterPart {
             right_of_way: right_of_way.clone(),
         };
         let cluster = Cluster {
+            grants: members.grants.clone(),
             id: membership.cluster,
             node,
             view: view.clone(),

@@ -6,11 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ipfs_kit_core::access::Secret;
+use ipfs_kit_core::accounts::{Accounts, Invalid};
 use ipfs_kit_core::cluster::connections;
 use ipfs_kit_core::cluster::follow::After;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Command;
-use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Program;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops;
@@ -25,6 +27,7 @@ use crate::cluster::rpc::answer;
 use crate::cluster::state_sync::{DeltaHeard, ServeFeed, ServeViewPart, StateSync};
 use crate::consensus::{ConsensusHandle, ProposeError, StatePart};
 use crate::content::ipfs::{IpfsActor, ServeBlocks, ServeHave, ServeProof};
+use crate::content::members::DagPath;
 use crate::deadlines;
 use crate::events::{BeaconHeard, ConnectionChanged};
 use crate::node::service::NodeService;
@@ -196,10 +199,9 @@ impl Router {
     async fn serve(&self, from: NodeId, request: Request) -> Response {
         match request {
             Request::Propose { commands } => self.propose(from, commands).await,
-            Request::ReadIndex => match self.consensus.read_index().await {
-                Ok(index) => Response::ReadIndex(index),
-                Err(error) => not_proposed(error),
-            },
+            Request::ReadIndex => {
+                self.consensus.read_index().await.map_or_else(not_proposed, Response::ReadIndex)
+            }
             Request::Heartbeat(heartbeat) => {
                 asked(self.monitoring.ask(HeartbeatCame(heartbeat, None)).await)
             }
@@ -223,12 +225,13 @@ impl Router {
             Request::ViewRecords { index, after } => {
                 self.view_part(from, index, After::Record(after)).await
             }
-            Request::Blocks { cids } => {
-                asked(self.ipfs.ask(ServeBlocks { cids, path: None }).await)
+            Request::Blocks { cids } => self.serve_blocks(from, None, cids, None).await,
+            Request::PrivateBlocks { token, cids } => {
+                self.serve_blocks(from, Some(token), cids, None).await
             }
-            Request::Path { root, names, from } => asked(
-                self.ipfs.ask(ServeBlocks { cids: vec![from], path: Some((root, names)) }).await,
-            ),
+            Request::Path { root, names, from: first } => {
+                self.serve_blocks(from, None, vec![first], Some((root, names))).await
+            }
             Request::Have { cids } => asked(self.ipfs.ask(ServeHave { cids }).await),
             Request::StateHashes { root } => {
                 self.consensus.serve_state(from, root, StatePart::Hashes).await
@@ -262,6 +265,34 @@ impl Router {
                 asked(self.ipfs.ask(ServeProof { nonce, cids }).await)
             }
         }
+    }
+
+    /// To a leecher, private blocks are absent unless it has their user's token.
+    async fn serve_blocks(
+        &self,
+        from: NodeId,
+        token: Option<Secret>,
+        mut cids: Vec<Cid>,
+        mut path: Option<DagPath>,
+    ) -> Response {
+        let now_ms = self.service.parts().clock.wall_ms();
+        let granted = self.view.read(|view| {
+            let role = view.members().get(&from).map(|member| member.spec.role);
+            let accounts = Accounts(view.records());
+            let user = token.map(|it| accounts.verify(&it, now_ms)).transpose()?;
+            let user = user.and_then(|it| accounts.user(it.user()?));
+            Ok::<_, Invalid>((role.is_some_and(rights::is_trusted), user.map(|it| it.audience())))
+        });
+        let (is_trusted, audience) = match granted {
+            Ok(granted) => granted,
+            Err(invalid) => return Response::Unavailable { reason: invalid.to_string() },
+        };
+        for cid in cids.iter_mut().chain(path.as_mut().map(|(root, _)| root)) {
+            if !is_trusted && cid.audience() != audience {
+                *cid = cid.public();
+            }
+        }
+        asked(self.ipfs.ask(ServeBlocks { cids, path }).await)
     }
 
     async fn propose(&self, from: NodeId, commands: Vec<Command>) -> Response {

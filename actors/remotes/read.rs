@@ -5,18 +5,21 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryFutureExt, stream};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::outside::remotes::{FromRemotes, RemoteReader};
+use ipfs_kit_actors::content::outside::remotes::FromRemotes;
 use ipfs_kit_content::cid::{Cid, verify};
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id;
 use ipfs_kit_core::ops::{
-    self, BlockLocation, Handles, Nothing, RemoteBytes, RemoteCids, RemoteLocations, RemotePack,
-    RemoteRangeRequest, RemoteSuspectRequest,
+    self, BlockLocation, Handles, Nothing, PushedBlocks, RemoteBytes, RemoteCids, RemoteLocations,
+    RemotePack, RemoteRangeRequest, RemoteSuspectRequest,
 };
 use ipfs_kit_core::remote::catalog::STEP_ITEMS_MAX;
 use ipfs_kit_core::remote::ranges::{self, MergedRange, RANGE_BYTES_MAX};
 use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use ipfs_kit_handlers::private::may_read;
 use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -34,15 +37,18 @@ const REPORT_WITHIN: Duration = Duration::from_secs(2);
 /// Packs that wait for the leader to verify them.
 const SUSPECTS_MAX: usize = 16;
 
-impl RemoteReader for Remotes {
-    fn has_remotes(&self) -> bool {
+impl Remotes {
+    pub fn has_remotes(&self) -> bool {
         known_remotes(&self.ctx).iter().any(|remote| remote.kind.has_packs())
     }
 
-    fn remote_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes> {
+    pub fn remote_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes> {
         Box::pin(async move {
             let cids = &cids[..cids.len().min(STEP_ITEMS_MAX)];
             let request = RemoteCids { cids: cids.iter().map(Into::into).collect() };
+            if !may_read_packs(&self.ctx, self.ctx.local_caller()) {
+                return read_through_master(&self.ctx, request).await;
+            }
             match self.ctx.ask::<ops::RemoteLocate>(request).await {
                 Ok(located) => read_located(&self.ctx, cids, located).await,
                 Err(error) => {
@@ -51,6 +57,50 @@ impl RemoteReader for Remotes {
                 }
             }
         })
+    }
+}
+
+/// Packs mix the blocks of all audiences, so a leecher gets no ranges of them once there is private content.
+fn may_read_packs(ctx: &Context, caller: Caller) -> bool {
+    ctx.is_trusted(caller) || ctx.privacy(|privacy| privacy.audiences().next().is_none())
+}
+
+async fn read_through_master(ctx: &Context, request: RemoteCids) -> FromRemotes {
+    let audience = request.cids.first().and_then(|cid| cid.audience());
+    let token = audience.and_then(|it| ctx.cluster.grants.read(|grants| grants.get(&it).copied()));
+    let node = ctx.local_caller();
+    let caller = token.map_or(node, |token| node.presenting(Credential::Token(token)));
+    let check = |PushedBlocks(blocks)| {
+        let blocks = blocks.into_iter().map(|(cid, block)| (cid.to_cid(), block));
+        on_bulk_lane(ctx, move || {
+            blocks.filter(|(cid, block)| verify(cid, block).is_ok()).collect()
+        })
+    };
+    match ctx.ask_for::<ops::RemoteRead>(request, caller).and_then(check).await {
+        Ok(blocks) => FromRemotes { blocks, has_failed: false },
+        Err(error) => {
+            tracing::warn!(reason = %error.message, "blocks could not be read from the remotes");
+            FromRemotes { blocks: Vec::new(), has_failed: true }
+        }
+    }
+}
+
+impl Handles<ops::RemoteRead, Caller> for Remotes {
+    async fn handle(&self, request: RemoteCids, caller: Caller) -> Result<PushedBlocks, Failure> {
+        let is_readable =
+            |cid: &&id::Cid| cid.audience().is_none_or(|it| may_read(&self.ctx, caller, it));
+        let cids = Vec::from_iter(request.cids.iter().take_while(is_readable).map(id::Cid::to_cid));
+        let FromRemotes { mut blocks, has_failed } = self.remote_blocks(&cids).await;
+        if has_failed {
+            return Err(failure(Code::Unavailable, "a remote could not be read".into()));
+        }
+        blocks.sort_by_key(|(cid, _)| Some(cid) != cids.first());
+        let mut bytes = 0;
+        let fitting = blocks.into_iter().take_while(|(_, block)| {
+            bytes += block.len();
+            bytes <= RANGE_BYTES_MAX as usize
+        });
+        Ok(PushedBlocks(fitting.map(|(cid, block)| (cid.into(), block)).collect()))
     }
 }
 
@@ -168,7 +218,14 @@ async fn read_directly(
 }
 
 impl Handles<ops::RemoteRange, Caller> for Remotes {
-    async fn handle(&self, request: RemoteRangeRequest, _: Caller) -> Result<RemoteBytes, Failure> {
+    async fn handle(
+        &self,
+        request: RemoteRangeRequest,
+        caller: Caller,
+    ) -> Result<RemoteBytes, Failure> {
+        if !may_read_packs(&self.ctx, caller) {
+            return Err(failure(Code::NotPermitted, "a pack may hold private content".into()));
+        }
         let RemoteRangeRequest { name, pack: id, offset, len } = request;
         let files = read_catalogs(&self.ctx, |all| {
             Some(all.get(&name)?.packs().get(&id).map(|it| it.files.clone()))

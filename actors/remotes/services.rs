@@ -14,6 +14,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, name_in_prefix};
 use ipfs_kit_handlers::deny::check_not_denied;
+use ipfs_kit_handlers::private::{locate, stays_private};
 use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -152,7 +153,11 @@ impl Handles<ops::ServicePinAdd, Caller> for Remotes {
         caller: Caller,
     ) -> Result<ServicePin, Failure> {
         let (ServicePinAddRequest { service, cid, name }, ctx) = (request, &*self.ctx);
+        let cid = cid.public();
         check_not_denied(ctx, &cid)?;
+        if locate(ctx, &cid, caller).await?.is_private() {
+            return Err(stays_private(&cid));
+        }
         let client = client_of(ctx, &service, caller).await?;
         // The service can also find content that the cluster does not have.
         let pin = ctx.ask_for::<ops::PinStatus>(CidRequest { cid: cid.clone() }, caller).await;

@@ -64,6 +64,8 @@ pub(crate) async fn upload_due(
         tokio::time::sleep(POLL).await;
         (before, roots) = (roots.len(), ready_roots(service, remote, class));
     }
+    // No claim asks for it, but nothing could take back what such a remote has published.
+    roots.retain(|root| remote.kind.may_hold(root));
     if roots.is_empty() {
         return Ok(());
     }

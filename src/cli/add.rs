@@ -116,6 +116,7 @@ async fn options(
         ack: args.ack.into(),
         cid_version: args.cid_version,
         pin: args.pin,
+        private: args.privacy.private,
         ..AddOptions::default()
     })
 }

@@ -21,6 +21,7 @@ mod local;
 mod mutable;
 mod nodes;
 mod pins;
+mod private;
 mod raft;
 mod rebalance;
 mod recovery;
@@ -57,6 +58,7 @@ pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{
     PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinSetArgs, PinUpdateArgs, WaitArgs, WaitFor,
 };
+pub use private::{PrivateCommand, ShareCommand};
 pub use raft::{LeaderCommand, RaftCommand};
 pub use rebalance::RebalanceCommand;
 pub use recovery::{BackupArgs, RestoreArgs};
@@ -205,6 +207,12 @@ pub enum ClientCommand {
     /// Manage named users and their quotas
     #[command(subcommand)]
     User(UserCommand),
+    /// Choose whether new content is private
+    #[command(subcommand)]
+    Private(PrivateCommand),
+    /// Give others a link to private content
+    #[command(subcommand)]
+    Share(ShareCommand),
     /// Show who made administrative changes, and when
     #[command(subcommand)]
     Audit(AuditCommand),

@@ -105,6 +105,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         constraint: super::names::constraint(&session.client, &args.place).await?,
         ack: args.ack.into(),
         source: claim::Source::Native,
+        private: args.privacy.private,
     };
     let mut done = Vec::new();
     for path in &args.paths {

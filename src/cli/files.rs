@@ -75,6 +75,9 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: FilesCommand) -> V
             session.confirm(what, "reset").await?;
             client.run::<ops::FilesReset>(&ops::FilesResetRequest { force }).await?
         }
+        FilesCommand::Private { private } => {
+            client.run::<ops::FilesPrivate>(&ops::FilesPrivateRequest { private }).await?
+        }
         FilesCommand::Write(args) => write(session, args).await?,
         FilesCommand::Mkdir { path, parents, cid_version } => {
             let request = FilesMkdirRequest { path, parents, cid_version, hash: None };
@@ -147,7 +150,9 @@ async fn sync<W: Write>(
     for skipped in skipped.into_iter().flatten() {
         session.say(&format!("skipped {skipped}"));
     }
-    let options = AddOptions { pin: Some(false), ..AddOptions::default() };
+    let top = session.client.run::<ops::FilesStat>(&FilesPathRequest { path: "/".into() }).await?;
+    let options =
+        AddOptions { pin: Some(false), private: Some(top.private), ..AddOptions::default() };
     let mut progress = session.progress("syncing", Some(survey.bytes));
     let on_event = |event| {
         if let ops::AddEvent::Progress { bytes, .. } = event {

@@ -69,7 +69,8 @@ pub mod output;
 mod pages;
 mod pin;
 mod plain;
-pub mod progress;
+pub mod private;
+mod progress;
 mod raft;
 mod read;
 mod rebalance;
@@ -230,6 +231,8 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Index(command) => index::run(session, command).await,
         ClientCommand::Api(ApiCommand::Token(command)) => api::token(session, command).await,
         ClientCommand::User(command) => users::run(session, command).await,
+        ClientCommand::Private(command) => private::run(session, command).await,
+        ClientCommand::Share(command) => private::share(session, command).await,
         ClientCommand::Audit(AuditCommand::Ls) => users::audit(session).await,
         ClientCommand::Whoami => users::whoami(session).await,
         ClientCommand::Actors => status::actors(session).await,

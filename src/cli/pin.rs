@@ -121,6 +121,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
     let request = PinAddRequest {
         name: args.name,
         direct: args.direct,
+        private: args.privacy.private,
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),

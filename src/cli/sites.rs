@@ -148,7 +148,7 @@ async fn upload<W: Write>(
         session.say("there is no index.html, so browsers will show a list of files");
     }
     // With its own pin, `add` would replace the one claim that a standalone node's operator has on a root.
-    let options = AddOptions { pin: Some(false), ..AddOptions::default() };
+    let options = AddOptions { pin: Some(false), private: Some(false), ..AddOptions::default() };
     let root = add::upload(session, add::Upload::Walk(walk, survey.bytes), &options).await?.root;
     let request = PinAddRequest {
         name: ops::pending_claim_name(&args.name),
@@ -221,12 +221,19 @@ async fn url_of<W: Write>(session: &Session<W>, site: &SiteInfo) -> Result<Strin
     if tokio::time::timeout(VISIBLE_WITHIN, visible).await.is_err() {
         session.say("the site is published, but this node does not serve the new version yet");
     }
-    let GatewayLocation { url: Some(mut url), any_host } =
-        client.run::<ops::SiteGateway>(&Nothing {}).await?
-    else {
+    let Some(url) = gateway_url(client).await? else {
         session.say("for an HTTP URL, set gateway.listen or gateway.url on the node");
         return Ok(format!("ipns://{}", site.id));
     };
+    Ok(format!("{url}/ipns/{}/", site.id))
+}
+
+/// The node's gateway as this machine reaches it, without a trailing slash.
+pub(crate) async fn gateway_url(
+    client: &ipfs_kit_client::Client,
+) -> Result<Option<String>, CliError> {
+    let GatewayLocation { url, any_host } = client.run::<ops::SiteGateway>(&Nothing {}).await?;
+    let Some(mut url) = url else { return Ok(None) };
     if let (Ok(Endpoint { address: ApiAddress::Tcp(mut gateway), is_tls }), ApiAddress::Tcp(api)) =
         (url.parse(), client.address())
         && any_host
@@ -235,5 +242,5 @@ async fn url_of<W: Write>(session: &Session<W>, site: &SiteInfo) -> Result<Strin
         gateway.host = api.host.clone();
         url = ApiAddress::Tcp(gateway).url(is_tls);
     }
-    Ok(format!("{}/ipns/{}/", url.trim_end_matches('/'), site.id))
+    Ok(Some(url.trim_end_matches('/').to_owned()))
 }

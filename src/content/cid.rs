@@ -6,6 +6,7 @@ pub use ::cid::Version;
 
 use crate::hash::{self, IDENTITY, SHA2_256};
 use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES};
+use crate::private;
 
 pub use crate::hash::{Hash, Multihash, Unverifiable};
 
@@ -93,7 +94,7 @@ impl Codec {
 
     /// The codec of `cid`, if it is one that this package names.
     pub fn of(cid: &Cid) -> Option<Self> {
-        Self::from_code(cid.codec())
+        Self::from_code(private::codec(cid))
     }
 }
 
@@ -281,7 +282,7 @@ pub(crate) fn cid_of_digest(version: Version, codec: Codec, digest: &[u8; 32]) -
 
 /// Whether `cid` contains its block, which therefore is never stored.
 pub(crate) fn is_inlined(cid: &Cid) -> bool {
-    cid.hash().code() == IDENTITY
+    private::hash_function(cid.hash().code()) == IDENTITY
 }
 
 /// The bytes that an identity CID carries itself; `None` for every other CID.

@@ -104,7 +104,7 @@ impl Denylist {
 
     /// Whether a block may not be served or pinned.
     pub fn denies(&self, cid: &Cid) -> bool {
-        self.allows(&Root::Cid(*cid), &[]) == Some(false)
+        self.allows(&Root::Cid(crate::private::public(cid)), &[]) == Some(false)
     }
 
     /// What the last rule that matches a path says; `None` if there is none.

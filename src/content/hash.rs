@@ -10,6 +10,7 @@ use sha2::{Digest, Sha512};
 use sha3::{Keccak224, Keccak256, Keccak384, Keccak512, Sha3_224, Sha3_256, Sha3_384, Sha3_512};
 
 use crate::limits::{MAX_DIGEST_LEN_BYTES, MIN_DIGEST_LEN_BYTES};
+use crate::private;
 
 /// The multihash in a [`crate::cid::Cid`].
 pub type Multihash = multihash::Multihash<MAX_DIGEST_LEN_BYTES>;
@@ -232,7 +233,7 @@ fn variable<H: VariableOutput + Update>(len_bytes: u8, data: &[u8]) -> Vec<u8> {
 /// # Errors
 /// See [`Unverifiable`].
 pub fn function_of(hash: &Multihash) -> Result<Option<Hash>, Unverifiable> {
-    let (code, len_bytes) = (hash.code(), hash.digest().len());
+    let (code, len_bytes) = (private::hash_function(hash.code()), hash.digest().len());
     if code == IDENTITY {
         return Ok(None);
     }
@@ -256,10 +257,17 @@ pub fn function_of(hash: &Multihash) -> Result<Option<Hash>, Unverifiable> {
 /// # Errors
 /// See [`Unverifiable`].
 pub fn like(expected: &Multihash, data: &[u8]) -> Result<Multihash, Unverifiable> {
-    Ok(match function_of(expected)? {
+    let computed = match function_of(expected)? {
         Some(function) => function.truncated(data, expected.digest().len()),
         // Data that is too long for such a digest is named by its SHA2-256 instead.
         None => Multihash::wrap(IDENTITY, data).unwrap_or_else(|_| Hash::Sha2_256.digest(data)),
+    };
+    let code = expected.code();
+    let is_private = code != computed.code() && private::hash_function(code) == computed.code();
+    Ok(if is_private {
+        Multihash::wrap(code, computed.digest()).unwrap_or(computed)
+    } else {
+        computed
     })
 }
 

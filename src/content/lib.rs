@@ -29,6 +29,7 @@ pub mod text;
 pub mod unixfs;
 pub mod walk;
 
+pub use ipfs_kit_private as private;
 pub use protobuf::WireError;
 
 #[cfg(test)]

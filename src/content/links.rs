@@ -6,6 +6,7 @@ mod tests;
 use crate::cid::{Cid, Codec, VerifyError, verifiable};
 use crate::dag_pb::{DagPbError, scan_strictly};
 use crate::ipld::IpldError;
+use crate::private::{self, Audience};
 
 /// Why a DAG can't be followed at a block. Retrying does not help.
 #[derive(Debug, thiserror::Error)]
@@ -54,11 +55,20 @@ pub fn check_followable(cid: &Cid) -> Result<(), LinksError> {
     Err(LinksError::UnsupportedCodec { cid: Box::new(*cid), codec: cid.codec() })
 }
 
-/// The CIDs that a block links to, in its order, with repetitions. A raw block has none.
+/// The CIDs that a block links to, in its order, with repetitions. A raw block has none. Those of a private block are
+/// private in the same way, and no others are.
 ///
 /// # Errors
 /// See [`LinksError`].
 pub fn links(cid: &Cid, block: &[u8]) -> Result<Vec<Cid>, LinksError> {
+    let mut links = written_links(cid, block)?;
+    for link in links.iter_mut().filter(|it| Audience::of(cid).or(Audience::of(it)).is_some()) {
+        *link = private::below(cid, link);
+    }
+    Ok(links)
+}
+
+fn written_links(cid: &Cid, block: &[u8]) -> Result<Vec<Cid>, LinksError> {
     match Codec::of(cid) {
         Some(Codec::Raw) => Ok(Vec::new()),
         Some(Codec::DagPb) => {

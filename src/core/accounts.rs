@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{Principal, Scope, Secret};
 use crate::claim::UserId;
-use crate::id::TokenId;
+use crate::id::{Audience, TokenId};
 use crate::records::{Records, TableId, Write};
 
 pub mod activity;
@@ -43,6 +43,15 @@ pub struct User {
     pub quota: Quota,
     /// When it was added, in milliseconds since the Unix epoch.
     pub created_ms: u64,
+}
+
+impl User {
+    /// That of its private content. The number alone is used again after a restore, and by other clusters.
+    pub fn audience(&self) -> Audience {
+        let identity = [self.id.0, self.created_ms].map(u64::to_le_bytes).concat();
+        let hash = blake3::derive_key("ipfs-kit/audience", &identity);
+        Audience::of_user(u64::from_le_bytes(std::array::from_fn(|at| hash[at])))
+    }
 }
 
 /// A named token, without its secret.
@@ -115,6 +124,11 @@ impl<'a> Accounts<'a> {
     /// A user by number.
     pub fn user(self, id: UserId) -> Option<User> {
         self.get(&user_key(id))
+    }
+
+    /// The user whose private content has this audience.
+    pub fn user_with(self, audience: Audience) -> Option<User> {
+        self.users().into_iter().find(|user| user.audience() == audience)
     }
 
     /// Every user, in no particular order.

@@ -27,6 +27,7 @@ pub mod level;
 pub mod machine;
 pub mod overview;
 pub mod pin;
+pub mod private;
 pub mod proto;
 pub mod query;
 pub mod quorum;

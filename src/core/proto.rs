@@ -7,7 +7,7 @@ use bytes::Bytes;
 pub use ipfs_kit_model::proto::*;
 use serde::{Deserialize, Serialize};
 
-use crate::access::Credential;
+use crate::access::{Credential, Secret};
 use crate::cluster::delta::{Beacon, Delta};
 use crate::cluster::follow::{self, Referral, Scope, View};
 use crate::cluster::token::JoinToken;
@@ -128,6 +128,8 @@ pub enum Request {
     Store(Vec<Push>),
     /// Asks a master to commit [`crate::command::Op::VoidReceipts`].
     VoidReceipts { through: u64 },
+    /// [`Request::Blocks`] from a leecher, which gets private blocks only with the token of their user.
+    PrivateBlocks { token: Secret, cids: Vec<Cid> },
 }
 
 /// A replica whose pin the leader is about to commit.

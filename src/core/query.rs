@@ -196,6 +196,7 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         remotes: state.remotes().copies_of(&spec.cid, &spec.metadata),
         dropped: Vec::new(),
         unavailable: risk(state, away, pin, (status, live)) == Some(Risk::Unavailable),
+        private: spec.cid.is_private(),
     }
 }
 

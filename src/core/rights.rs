@@ -108,6 +108,11 @@ pub fn may_expel(role: Role) -> bool {
     role == Role::Master
 }
 
+/// Whether a member may read all private content, and act for users without their tokens.
+pub fn is_trusted(role: Role) -> bool {
+    role != Role::Leecher
+}
+
 /// Whether a member may offer jobs, cancel them and read their logs.
 pub fn may_order_runners(role: Role) -> bool {
     role == Role::Master
@@ -174,6 +179,7 @@ pub fn authorise(
         | Request::ViewPart { .. }
         | Request::ViewRecords { .. }
         | Request::Blocks { .. }
+        | Request::PrivateBlocks { .. }
         | Request::Path { .. }
         | Request::Store(_)
         | Request::VoidReceipts { .. }

@@ -83,6 +83,7 @@ pub(crate) async fn import(
 ) -> Result<(Imported, Flight), Failure> {
     check_unpinned(options)?;
     let (mut plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
+    plan.audience = caller.audience();
     plan.params = caller
         .options
         .shape
@@ -426,6 +427,7 @@ fn added(imported: &Imported, kept: &Kept) -> Added {
         index: kept.index,
         claims_beside: kept.claims_beside,
         dropped: kept.dropped.clone(),
+        private: imported.root.is_private(),
     }
 }
 

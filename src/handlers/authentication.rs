@@ -5,7 +5,6 @@ use ipfs_kit_core::access::{Credential, Need, Principal, Scope};
 use ipfs_kit_core::accounts::Invalid;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing, Operation};
 
 use crate::joining::former_accounts;
@@ -17,7 +16,7 @@ pub fn authenticate(ctx: &Context, caller: Caller) -> Result<Caller, Failure> {
         None => Principal::Operator,
         Some(Credential::Anonymous) => Principal::Anonymous,
         Some(Credential::Delegated(user)) => {
-            if ctx.standing(caller)?.1 == Role::Leecher {
+            if !ctx.is_trusted(caller) {
                 let message = "a leecher cannot act for a user without a token".into();
                 return Err(failure(Code::NotPermitted, message));
             }

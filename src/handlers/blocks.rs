@@ -26,6 +26,7 @@ use ipfs_kit_store::disk::DiskError;
 
 use crate::completeness::first_missing;
 use crate::content::{blocks_of, read_failure};
+use crate::private::access;
 use crate::refusals::{busy, stopping};
 use crate::{Caller, Context, failure};
 
@@ -42,7 +43,7 @@ const PAGE_BLOCKS: usize = 4096;
 
 /// A block's bytes; see `api::Node::block`.
 pub async fn block(ctx: &Context, cid: Cid, caller: Caller) -> Result<Bytes, Failure> {
-    let link = cid.to_cid();
+    let link = cid.public().to_cid();
     let blocks = blocks_of(ctx, cid, caller).await;
     let found = blocks.find(vec![link]).await.map_err(|error| read_failure(&error))?;
     let found = found.into_iter().find(|(found, _)| *found == link);
@@ -106,8 +107,9 @@ impl Handles<ops::StoreLs, Caller> for Context {
             let raw = cid::Cid::new_v1(Codec::Raw.code(), *key.multihash());
             BlockInfo { cid: Cid::from(raw), size_bytes }
         };
-        let items: Vec<BlockInfo> = page.into_iter().map(describe).collect();
+        let mut items: Vec<BlockInfo> = page.into_iter().map(describe).collect();
         let next = items.get(PAGE_BLOCKS - 1).map(|last| last.cid.clone());
+        items.retain(|block| !block.cid.is_private());
         Ok(BlockPage { items, next })
     }
 }
@@ -154,7 +156,8 @@ fn describe_dir(dir: DirStat, blocks: &BlockStore) -> ops::StoreDir {
 
 impl Handles<ops::BlockRm, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<BlockRemoved, Failure> {
-        let remove = Remove { cid: request.cid.to_cid() };
+        let cid = request.cid.to_cid();
+        let remove = Remove { cid: access(self, &request.cid, caller).key(&cid) };
         let removed = self.store.ask_within(remove, COLLECT_DEADLINE).await;
         // A root's CID is enough to read it, so only those who can see its pin may learn it.
         if let Ok(Err(CollectError::Kept { cid, root })) = &removed
@@ -177,7 +180,7 @@ impl Handles<ops::BlockRm, Caller> for Context {
 
 impl Handles<ops::BlockStat, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<BlockInfo, Failure> {
-        let size_bytes = match self.blocks.size(request.cid.to_cid()) {
+        let size_bytes = match self.blocks.size(request.cid.public().to_cid()) {
             Some(size_bytes) => size_bytes,
             None => block(self, request.cid.clone(), caller).await?.len() as u64,
         };

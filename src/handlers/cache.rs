@@ -18,8 +18,9 @@ use ipfs_kit_core::ops::{
 };
 
 use crate::content::{blocks_of, read_failure, unstored_blocks};
+use crate::private::{access, locate};
 use crate::refusals::{DISK_FAILED, stopping, walk_failure};
-use crate::{Caller, Context, failure};
+use crate::{Caller, Context, Privacy, failure};
 
 /// Blocks of one step.
 const STEP_BLOCKS: usize = 16;
@@ -50,7 +51,7 @@ impl Handles<ops::CacheLs, Caller> for Context {
 }
 
 impl Handles<ops::CacheEvict, Caller> for Context {
-    async fn handle(&self, request: CacheEvictRequest, _: Caller) -> Result<Amount, Failure> {
+    async fn handle(&self, request: CacheEvictRequest, caller: Caller) -> Result<Amount, Failure> {
         if request.all == request.cid.is_some() {
             return Err(failure(
                 Code::Usage,
@@ -58,18 +59,22 @@ impl Handles<ops::CacheEvict, Caller> for Context {
             )
             .hint("give either cid or all"));
         }
-        on_tiers(self, move |tiers| tiers.evict(request.cid.as_ref(), request.tier)).await
+        let root = request.cid.map(|cid| cached_root(self, &cid, caller));
+        on_tiers(self, move |tiers| tiers.evict(root.as_ref(), request.tier)).await
     }
 }
 
 impl Handles<ops::CacheWarm, Caller> for Context {
-    async fn handle(&self, request: CachePlaceRequest, _: Caller) -> Result<Amount, Failure> {
+    async fn handle(&self, request: CachePlaceRequest, caller: Caller) -> Result<Amount, Failure> {
         let broken = |error| walk_failure(&error);
-        let root = request.cid.to_cid();
+        // The blocks are cached under the CIDs of the walk, so only a private walk may read private ones.
+        let found = locate(self, &request.cid, caller).await?;
+        let privacy = if found.is_private() { Privacy::Any } else { Privacy::Public };
+        let root = found.to_cid();
         let mut walk = DagWalk::new([root], LEAVES).map_err(broken)?;
         let blocks = Blocks {
             purpose: Purpose::Warm,
-            ..blocks_of(self, request.cid, self.local_caller()).await
+            ..blocks_of(self, found, Caller { privacy, ..caller }).await
         };
         let mut placing = Placing::new(request.to.unwrap_or(LocalTier::Disk));
         let mut dag = unstored_blocks(self, blocks, root);
@@ -98,8 +103,8 @@ impl Handles<ops::CacheWarm, Caller> for Context {
 }
 
 impl Handles<ops::CacheMove, Caller> for Context {
-    async fn handle(&self, request: CachePlaceRequest, _: Caller) -> Result<Amount, Failure> {
-        let root = request.cid.clone();
+    async fn handle(&self, request: CachePlaceRequest, caller: Caller) -> Result<Amount, Failure> {
+        let root = cached_root(self, &request.cid, caller);
         let mut cached = Vec::from_iter(on_tiers(self, move |tiers| tiers.below(&root)).await?);
         if cached.is_empty() {
             return Err(failure(Code::NotFound, format!("{} is not in the cache", request.cid))
@@ -119,6 +124,10 @@ impl Handles<ops::CacheMove, Caller> for Context {
         }
         on_tiers(self, move |tiers| placing.drop_sources(tiers)).await
     }
+}
+
+fn cached_root(ctx: &Context, cid: &Cid, caller: Caller) -> Cid {
+    cid.for_audience(access(ctx, cid, caller).audience())
 }
 
 fn place_failure(error: &PlaceError) -> Failure {

@@ -5,7 +5,7 @@ use ipfs_kit_core::access::{Credential, Principal, Scope};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::command::RequestId;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::{NodeId, TokenId};
+use ipfs_kit_core::id::{Audience, NodeId, TokenId};
 
 use crate::failure;
 
@@ -24,6 +24,19 @@ pub struct Caller {
     pub principal: Principal,
     /// The defaults for another member's user.
     pub options: CallOptions,
+    /// Not sent to other members.
+    pub privacy: Privacy,
+}
+
+/// Which content a caller reads and writes, within its rights.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Privacy {
+    /// It reads all that it may, and writes public content.
+    Any,
+    /// It reads and writes only public content.
+    Public,
+    /// It writes for its own audience, and reads that and public content.
+    Within(Audience),
 }
 
 impl Caller {
@@ -44,6 +57,11 @@ impl Caller {
         Err(failure(Code::NotPermitted, message).hint(
             "use a token that has this scope; an administrator creates one with `api.token.create`",
         ))
+    }
+
+    /// For whom it writes, if that is private.
+    pub fn audience(self) -> Option<Audience> {
+        if let Privacy::Within(audience) = self.privacy { Some(audience) } else { None }
     }
 
     /// The last tier that its reads ask.

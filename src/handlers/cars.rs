@@ -14,6 +14,7 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::car::{self, CarError, CarReader};
 use ipfs_kit_content::cid::{self, Block, VerifyError};
 use ipfs_kit_content::hash::KNOWN;
+use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_content::read::{Extent, Lookahead};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
@@ -27,7 +28,7 @@ use crate::adding::grace_ends_ms;
 use crate::completeness::walk_until_missing;
 use crate::content::kind_and_size;
 use crate::content::{blocks_of, read_failure};
-use crate::fetching::inspect_dag;
+use crate::fetching::inspect_import;
 use crate::import_pins::ImportPins;
 use crate::quotas::upload_store;
 use crate::refusals::{DISK_FAILED, DISK_FULL, OVER_QUOTA, stopping, walk_failure};
@@ -64,7 +65,7 @@ pub async fn import_car(
     let flight = ctx.flights.begin(upload_store(ctx, caller));
     let (blocks, told) = (flight.blocks(), events.clone());
     let (pins_roots, until_ms) = (options.pin_roots, grace_ends_ms(ctx));
-    let job = move || take_in(car, &blocks, &told, pins_roots, until_ms);
+    let job = move || take_in(car, &blocks, &told, pins_roots, until_ms, caller.audience());
     let taken = work(&*ctx.executor, WorkLane::Bulk, job).await;
     let taken = taken.map_err(|_| stopping())??;
     let mut imported = CarImported {
@@ -90,7 +91,7 @@ pub async fn import_car(
         .await?;
     let kept: BTreeMap<Cid, _> = roots.into_iter().zip(kept).collect();
     for root in &mut imported.roots {
-        if let Some(kept) = kept.get(&root.cid) {
+        if let Some(kept) = kept.get(&root.cid.for_audience(caller.audience())) {
             (root.pinned, root.copies, root.index) = (true, kept.copies, kept.index);
             root.unverified = kept.unverified;
             root.dropped.clone_from(&kept.dropped);
@@ -113,7 +114,7 @@ async fn wishes(
     }
     let mut wishes = Vec::new();
     for cid in roots {
-        if let Look::Absent(absent) = inspect_dag(ctx, &cid).await? {
+        if let Look::Absent(absent) = inspect_import(ctx, &cid).await? {
             if caller.options.skips_incomplete_roots {
                 continue;
             }
@@ -147,7 +148,7 @@ pub async fn export_car(
     caller: Caller,
 ) -> BoxStream<'static, Result<Bytes, Failure>> {
     let blocks = blocks_of(ctx, root.clone(), caller).await;
-    match Export::new(root.to_cid(), blocks) {
+    match Export::new(root.public().to_cid(), blocks) {
         Err(failure) => stream::iter([Err(failure)]).boxed(),
         Ok(export) => stream::unfold(Some(export), |export| async move {
             let mut export = export?;
@@ -163,7 +164,7 @@ pub async fn export_car(
 
 fn loose(cid: &Cid) -> CarRoot {
     CarRoot {
-        cid: cid.clone(),
+        cid: cid.public(),
         pinned: false,
         copies: 0,
         unverified: 0,
@@ -189,6 +190,7 @@ fn take_in(
     events: &mpsc::Sender<AddEvent>,
     pins_roots: bool,
     until_ms: Option<u64>,
+    audience: Option<Audience>,
 ) -> Result<Taken, Failure> {
     let mut car = CarReader::open(car).map_err(|error| car_failure(&error))?;
     // An empty identity CID is the usual placeholder for a root.
@@ -200,8 +202,10 @@ fn take_in(
         let report = blocks.put_until(batch, until_ms.filter(|_| !is_compared));
         report.map(|it| it.stored as u64).map_err(|error| put_failure(&error))
     };
-    let roots = car.roots().iter().map(Cid::from).collect();
-    let mut taken = Taken { roots, blocks: 0, bytes: 0, stored: 0 };
+    // A pack of private content has internal CIDs, which are imported like public ones.
+    let roots = Vec::from_iter(car.roots().iter().map(|root| private::key(audience, root)));
+    let mut taken =
+        Taken { roots: roots.iter().map(Cid::from).collect(), blocks: 0, bytes: 0, stored: 0 };
     let (mut batch, mut batch_bytes) = (Vec::new(), 0);
     while let Some(block) = car.next_block().map_err(|error| car_failure(&error))? {
         let Block { cid, data } = block;
@@ -209,7 +213,7 @@ fn take_in(
         taken.bytes += data.len() as u64;
         batch_bytes += data.len();
         // The reader has just checked it.
-        batch.push(checked_block(cid, data));
+        batch.push(checked_block(private::key(audience, &cid), data));
         if batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS {
             if events.is_closed() {
                 return Err(failure(
@@ -225,7 +229,7 @@ fn take_in(
     }
     taken.stored += put(&batch)?;
     if let Some(until_ms) = until_ms.filter(|_| is_pinned) {
-        keep_unpinned(blocks, car.roots(), compared, until_ms).map_err(|it| put_failure(&it))?;
+        keep_unpinned(blocks, &roots, compared, until_ms).map_err(|it| put_failure(&it))?;
     }
     blocks.sync().map_err(|error| put_failure(&error))?;
     Ok(taken)

@@ -98,6 +98,7 @@ impl Handles<ops::PinUpdate, Caller> for Context {
             )
             .hint("publish a new version instead"));
         }
+        let to = to.for_audience(from.audience().or(to.audience()));
         let mut new = PinAddRequest { cid: to, expires_in_ms, ..old.request() };
         new.name = new_name.unwrap_or(new.name);
         new.expires_ms.take_if(|_| expires_in_ms.is_some());
@@ -118,7 +119,8 @@ impl Handles<ops::PinUpdate, Caller> for Context {
         }
         protect_local_content(self, Box::new(new.clone())).await?;
         let pin = put_claim(self, new.clone(), caller).await?;
-        let has_one = new.source.is_one_per_root();
+        let (has_one, new) =
+            (new.source.is_one_per_root(), PinAddRequest { cid: pin.cid.clone(), ..new });
         if !unpin || from == new.cid && (has_one || new.name == old.claim.name) {
             return Ok(pin);
         }

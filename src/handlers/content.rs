@@ -15,7 +15,7 @@ use ipfs_kit_actors::content::cache::Opened;
 use ipfs_kit_actors::content::file_bytes;
 pub use ipfs_kit_actors::content::file_bytes::kind_of;
 use ipfs_kit_actors::content::ipfs::FindError;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader, Error};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader, Error, Stored};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
@@ -39,6 +39,7 @@ use crate::content::listing::{Listing, info};
 use crate::content::walk::Walking;
 use crate::content::warm::{FileBytes, follow_cached};
 use crate::paths::{immutable_path, split_path};
+use crate::private::access;
 use crate::{Caller, Context, failure};
 
 /// How long what was read from is asked first.
@@ -76,7 +77,7 @@ async fn listing(
     caller: Caller,
 ) -> Result<Listing, Failure> {
     let (blocks, resolved) = resolve_path(ctx, path, caller).await?;
-    let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
+    let (here, executor) = (stored_for(ctx, &blocks), ctx.executor.clone());
     let listing = Listing::new(&resolved, blocks, here, executor);
     Ok(if names_only { listing.names_only() } else { listing })
 }
@@ -102,7 +103,8 @@ pub async fn open_file(
     let (begun, figures) = (Instant::now(), Shared::default());
     let purpose = Purpose::Read(figures.clone());
     let blocks = Blocks { purpose, ..blocks_of(ctx, root.clone(), caller).await };
-    let (resolved, last) = match follow_cached(&ctx.blocks, &blocks, root.to_cid(), rest) {
+    let (here, root) = (stored_for(ctx, &blocks), root.public());
+    let (resolved, last) = match follow_cached(&here, &blocks, root.to_cid(), rest) {
         Some(found) => found,
         None => follow(&blocks, &root, rest).await?,
     };
@@ -116,7 +118,8 @@ pub async fn open_file(
     let start = range.offset.min(size_bytes);
     let end = range.length.map_or(size_bytes, |length| start.saturating_add(length));
     let range = start..end.min(size_bytes);
-    if !ctx.blocks.has(resolved.cid) {
+    // The prefetcher reads public content, and may ask for it outside the cluster.
+    if !here.has(resolved.cid) && blocks.access.audience().is_none() {
         let part = Part { file: resolved.cid.into(), range: range.clone() };
         let read = Read { part, size_bytes, folder: folder_of(root, rest) };
         if let Err(reason) =
@@ -125,7 +128,7 @@ pub async fn open_file(
             tracing::debug!(%reason, "nothing is prefetched after this read");
         }
     }
-    let reading = FileBytes::new(ctx.blocks.clone(), blocks, resolved.cid, range, last);
+    let reading = FileBytes::new(here, blocks, resolved.cid, range, last);
     let bytes = stream::try_unfold(Box::new(reading), |mut reading| async move {
         let piece = reading.next().await.map_err(|error| read_failure(&error))?;
         Ok(piece.map(|piece| (piece, reading)))
@@ -140,7 +143,7 @@ pub async fn walk_tree(
     caller: Caller,
 ) -> Result<BoxStream<'static, Result<Walked, Failure>>, Failure> {
     let (blocks, resolved) = resolve_path(ctx, path, caller).await?;
-    let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
+    let (here, executor) = (stored_for(ctx, &blocks), ctx.executor.clone());
     Ok(Walking::new(resolved, Extent::Entries, here, blocks, executor).entries())
 }
 
@@ -149,10 +152,11 @@ pub async fn walk_tree(
 pub(crate) async fn walk_names(
     ctx: &Context,
     path: &str,
+    caller: Caller,
 ) -> Result<BoxStream<'static, Result<Walked, Failure>>, Failure> {
-    let (blocks, resolved) = resolve_path(ctx, path, ctx.local_caller()).await?;
+    let (blocks, resolved) = resolve_path(ctx, path, caller).await?;
     let blocks = Blocks { purpose: Purpose::Warm, ..blocks };
-    let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
+    let (here, executor) = (stored_for(ctx, &blocks), ctx.executor.clone());
     Ok(Walking::new(resolved, Extent::EntryNodes, here, blocks, executor).entries())
 }
 
@@ -164,12 +168,19 @@ async fn resolve_path(
     let path = immutable_path(ctx, path, caller).await?;
     let (root, rest) = split_path(&path)?;
     let blocks = blocks_of(ctx, root.clone(), caller).await;
-    let resolved = follow(&blocks, &root, rest).await?.0;
+    let resolved = follow(&blocks, &root.public(), rest).await?.0;
     Ok((blocks, resolved))
 }
 
-/// Where the blocks below a root come from.
+/// This node's store, as far as a reader may see it.
+pub(crate) fn stored_for(ctx: &Context, blocks: &Blocks) -> Stored {
+    Stored::new(&ctx.blocks, &blocks.access)
+}
+
+/// Where the blocks below a root come from, as far as the caller may read them. They are asked for by public CIDs.
 pub(crate) async fn blocks_of(ctx: &Context, root: Cid, caller: Caller) -> Blocks {
+    let access = access(ctx, &root, caller);
+    let root = root.for_audience(access.audience());
     ctx.note_read(&root.to_cid());
     let here = ctx.blocks.has(root.to_cid());
     let sources = if here { Shared::default() } else { sources(ctx, root).await };
@@ -180,14 +191,15 @@ pub(crate) async fn blocks_of(ctx: &Context, root: Cid, caller: Caller) -> Block
         tiers,
         purpose: Purpose::Read(Shared::default()),
         farthest: caller.farthest(),
+        access,
     }
 }
 
 /// For a reader of a whole DAG that skips the raw blocks that are stored.
 pub(crate) fn unstored_blocks(ctx: &Context, blocks: Blocks, root: ParsedCid) -> DagReader {
-    let store = ctx.blocks.clone();
+    let store = stored_for(ctx, &blocks);
     DagReader::new(blocks, Lookahead::new(root, Extent::ALL).distinct(true))
-        .without(Box::new(move |cid| Codec::of(cid) == Some(Codec::Raw) && store.has(cid)))
+        .without(Box::new(move |cid| Codec::of(cid) == Some(Codec::Raw) && store.has(*cid)))
 }
 
 /// Whom to ask for what is below a root. What was just read from is asked again: the files of a

@@ -30,6 +30,7 @@ use ipfs_kit_core::ops::{
     self, Announcing, CidRequest, Erased, Operation, PinAddRequest, undeclared,
 };
 use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::private;
 use ipfs_kit_core::rights::{self, Right};
 use ipfs_kit_core::state::ClusterState;
 use tokio::sync::{Mutex, OnceCell, RwLock};
@@ -39,7 +40,7 @@ use crate::authentication::authenticate;
 use crate::denylist::Built;
 use crate::import_pins::{ImportPins, Kept};
 use crate::refusals::{WITHIN, busy, commit_failure, not_leader, stopping};
-use crate::{Caller, failure};
+use crate::{Caller, Privacy, failure};
 
 /// How long coordination may take: a little longer than it tries, so that its own word is heard.
 pub const ASK_WITHIN: Duration = Duration::from_secs(21);
@@ -321,6 +322,16 @@ impl Context {
         cluster.view.read(|view| look(Accounts(view.records())))
     }
 
+    /// The same for the table about private content.
+    pub fn privacy<R>(&self, look: impl FnOnce(private::Privacy<'_>) -> R) -> R {
+        self.known_accounts(|accounts| look(private::Privacy(accounts.0)))
+    }
+
+    /// See [`rights::is_trusted`]; it is about the caller's node.
+    pub fn is_trusted(&self, caller: Caller) -> bool {
+        self.standing(caller).is_ok_and(|(_, role)| rights::is_trusted(role))
+    }
+
     /// The names of the caller's user and token.
     pub fn names_of(&self, caller: Caller) -> (Option<String>, Option<String>) {
         let Principal::Token { id, user, .. } = caller.principal else { return (None, None) };
@@ -340,6 +351,7 @@ impl Context {
             credential: None,
             principal: Principal::Operator,
             options: CallOptions::default(),
+            privacy: Privacy::Any,
         }
     }
 

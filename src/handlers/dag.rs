@@ -14,6 +14,7 @@ use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::ipld::{self, Found, Ipld, IpldError};
 use ipfs_kit_content::limits::{MAX_BLOCK_LEN_BYTES, MAX_RESOLVE_DEPTH};
 use ipfs_kit_content::links::links;
+use ipfs_kit_content::private;
 use ipfs_kit_content::read::{ReadError, Resolver};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::{Code, Reason};
@@ -22,8 +23,8 @@ use tokio::sync::mpsc;
 
 use crate::adding::{grace_ends_ms, lease};
 use crate::cars::put_failure;
-use crate::content::{blocks_of, read_failure, unstored_blocks};
-use crate::fetching::inspect_dag;
+use crate::content::{blocks_of, read_failure, stored_for, unstored_blocks};
+use crate::fetching::inspect_import;
 use crate::import_pins::ImportPins;
 use crate::paths::{immutable_path, split_path};
 use crate::quotas::upload_store;
@@ -47,7 +48,7 @@ pub async fn value(
         return Err(read_failure(&Error::Content(error)));
     }
     let blocks = blocks_of(ctx, root.clone(), caller).await;
-    find_value(&blocks, root.to_cid(), &names, codec).await
+    find_value(&blocks, root.public().to_cid(), &names, codec).await
 }
 
 /// Stores a block; see `api::Node::put`.
@@ -71,7 +72,7 @@ pub async fn put(
             .map_err(|error| ipld_failure(&error))?
             .into(),
     };
-    let cid = hashed_cid(codec, hash, &block);
+    let cid = private::key(caller.audience(), &hashed_cid(codec, hash, &block));
     // A block that is not of its codec could neither be read nor copied.
     links(&cid, &block).map_err(|error| wrong_codec(&with_causes(&error)))?;
     let flight = ctx.flights.begin(upload_store(ctx, caller));
@@ -86,7 +87,7 @@ pub async fn put(
     stored.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
     if options.pin {
         // Its guard keeps the linked blocks until they are pinned.
-        let look = inspect_dag(ctx, &cid.into()).await?;
+        let look = inspect_import(ctx, &cid.into()).await?;
         if let Look::Absent(absent) = look {
             let message = format!("{absent}, a block below {cid}, is missing");
             return Err(failure(Code::Incomplete, message)
@@ -109,14 +110,14 @@ pub async fn put(
     } else if options.lease {
         lease(ctx, &cid.into()).await?;
     }
-    Ok(Put { cid: cid.into(), size_bytes, pinned: options.pin })
+    Ok(Put { cid: private::public(&cid).into(), size_bytes, pinned: options.pin })
 }
 
 impl Handles<ops::DagStat, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<DagFigures, Failure> {
-        let root = request.cid.to_cid();
-        let mut dag =
-            unstored_blocks(self, blocks_of(self, request.cid.clone(), caller).await, root);
+        let root = request.cid.public().to_cid();
+        let blocks = blocks_of(self, request.cid.clone(), caller).await;
+        let (here, mut dag) = (stored_for(self, &blocks), unstored_blocks(self, blocks, root));
         let mut walk =
             DagWalk::new([root], LeafMemory::First(0)).map_err(|error| walk_failure(&error))?;
         let (mut visited, mut count, mut size_bytes) = (new_visited(&self.blocks), 0, 0);
@@ -131,8 +132,7 @@ impl Handles<ops::DagStat, Caller> for Context {
                 continue;
             }
             // Of a leaf that is here only the size is needed.
-            let stored =
-                (Codec::of(&cid) == Some(Codec::Raw)).then(|| self.blocks.size(cid)).flatten();
+            let stored = (Codec::of(&cid) == Some(Codec::Raw)).then(|| here.size(cid)).flatten();
             let block = match stored {
                 Some(_) => Bytes::new(),
                 None => dag.block(cid).await.map_err(|error| read_failure(&error))?,

@@ -7,6 +7,7 @@ use ipfs_kit_actors::content::fetched::{TransferError, is_full};
 use ipfs_kit_actors::content::guard::{Look, LookError, Whole};
 use ipfs_kit_actors::content::incoming::Destination;
 use ipfs_kit_actors::content::outside::Missed;
+use ipfs_kit_actors::content::transfer::NEVER_OUTSIDE;
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::error_code::{Code, Reason};
@@ -27,7 +28,7 @@ pub async fn fetch_whole(
     let _guard = ctx.guards.guard(root.to_cid());
     let mut look = inspect_dag(ctx, root).await?;
     let mut missed = Missed::default();
-    if matches!(look, Look::Absent(_)) && !ctx.outside.is_empty() {
+    if matches!(look, Look::Absent(_)) && ctx.outside.has_source_for(&root.to_cid()) {
         missed = bring(ctx, root, network::origins(metadata)).await?;
         look = inspect_dag(ctx, root).await?;
     }
@@ -46,10 +47,25 @@ pub async fn fetch_whole(
         } + &missed.network_text();
         return Err(failure(Code::Unavailable, message).hint("try again; the log has the cause"));
     }
-    Err(failure(Code::NotFound, message).reason(Reason::MissingBlock).hint(
+    let absent = failure(Code::NotFound, message).reason(Reason::MissingBlock);
+    if root.is_private() {
+        return Err(absent.hint(format!("{NEVER_OUTSIDE}; add the files here, or pin it publicly")));
+    }
+    Err(absent.hint(
         "a standalone node can pin only content it can get: add the files here, \
          configure gateways that have them, set ipfs.network to local or public, or join a cluster",
     ))
+}
+
+/// [`inspect_dag`] for an upload. A private one may link to public content, of which it gets its own copy.
+pub(crate) async fn inspect_import(ctx: &Context, root: &Cid) -> Result<Look, Failure> {
+    let look = inspect_dag(ctx, root).await?;
+    if root.is_private() && matches!(look, Look::Absent(_)) && ctx.is_trusted(ctx.local_caller()) {
+        let _guard = ctx.guards.guard(root.to_cid());
+        bring(ctx, root, Vec::new()).await?;
+        return inspect_dag(ctx, root).await;
+    }
+    Ok(look)
 }
 
 /// Looks whether everything below a root is here.

@@ -17,19 +17,20 @@ use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::access::task_owner;
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Class, Code, Reason};
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{CidRequest, PinStatus};
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
-use ipfs_kit_core::task::messages::{Ending, Work};
+use ipfs_kit_core::task::messages::{Ending, TaskResult, Work};
 use ipfs_kit_core::task::shared_claim_name;
 use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
 
 use crate::adding::{import, keep_imported};
 use crate::jobs::in_node::run_in_node;
 use crate::jobs::inputs::fill_folder;
+use crate::private::{is_default, own_audience};
 use crate::small_files::{OneFile, load_list, read_small, store, unwatched};
-use crate::{Caller, Context};
+use crate::{Caller, Context, Privacy};
 
 /// How long the log of a job that was stopped may take to be stored: somebody may wait to start it again.
 const LAST_LOG_WITHIN: Duration = Duration::from_secs(2);
@@ -105,9 +106,23 @@ fn stopped() -> JobFailure {
     )
 }
 
-/// For whom a job reads its inputs and claims its outputs.
+/// For whom a job reads its inputs and claims its outputs. Only a job whose outputs are private reads private content.
 fn job_caller(ctx: &Context, work: &Work) -> Caller {
-    ctx.caller_for(task_owner(&work.spec.schedule.namespace).user())
+    let results = work.results.iter().any(|(_, result)| match result {
+        TaskResult::Whole(cid) => cid.as_ref().is_some_and(Cid::is_private),
+        TaskResult::Items(items) => items.iter().any(|(_, cid)| cid.is_private()),
+    });
+    caller_of(ctx, &work.spec, results || work.spec.names_private_content())
+}
+
+fn caller_of(ctx: &Context, spec: &TaskSpec, is_private: bool) -> Caller {
+    let namespace = &spec.schedule.namespace;
+    let caller = ctx.caller_for(task_owner(namespace).user());
+    // That is the namespace of a leecher's callers without a user.
+    let may_be_private = namespace.parse::<NodeId>().is_err();
+    let is_private = may_be_private && (is_private || is_default(ctx, caller));
+    let audience = is_private.then(|| own_audience(ctx, caller)).flatten();
+    Caller { privacy: audience.map_or(Privacy::Public, Privacy::Within), ..caller }
 }
 
 /// How what a job has made is claimed, under a name that tasks share: any number of them may print the same.
@@ -200,10 +215,11 @@ async fn result_claim(ctx: &Context, work: &Work, root: &Cid) -> Result<AddOptio
 }
 
 async fn launch(ctx: &Context, work: &Work, step: &Step) -> Result<Launch, Failure> {
+    let caller = job_caller(ctx, work);
     let program = match step.kind {
         Kind::Wasm => {
             let (cid, bytes) =
-                read_small(ctx, &step.program, limits::TASK_MODULE_BYTES_MAX).await?;
+                read_small(ctx, &step.program, limits::TASK_MODULE_BYTES_MAX, caller).await?;
             Program::Wasm(cid, bytes)
         }
         Kind::Exec => Program::Exec(step.program.clone()),
@@ -211,7 +227,7 @@ async fn launch(ctx: &Context, work: &Work, step: &Step) -> Result<Launch, Failu
         _ => Program::Analyze,
     };
     let args = match &step.args_file {
-        Some(file) => load_list(ctx, file, limits::REQUEST_BYTES_MAX).await?,
+        Some(file) => load_list(ctx, file, limits::REQUEST_BYTES_MAX, caller).await?,
         None => step.args.clone(),
     };
     Ok(Launch {

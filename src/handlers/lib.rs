@@ -35,6 +35,7 @@ pub mod paths;
 mod pin_progress;
 pub mod pin_spec;
 pub mod pins;
+pub mod private;
 mod proofs;
 pub mod pushes;
 pub mod quotas;
@@ -56,6 +57,6 @@ pub mod tasks;
 mod time;
 mod tokens;
 
-pub use crate::callers::Caller;
+pub use crate::callers::{Caller, Privacy};
 pub use crate::context::{Context, Services};
 pub use crate::refusals::failure;

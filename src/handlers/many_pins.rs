@@ -17,6 +17,7 @@ use ipfs_kit_core::{codec, limits, query};
 
 use crate::deny::check_not_denied;
 use crate::pins::{Claimant, passed_over, pin_command, plan_upsert};
+use crate::private::pins::relate;
 use crate::quotas::measure_for_caller;
 use crate::refusals::{NOT_LEADER, not_leader, not_pinned};
 use crate::{Caller, Context, failure};
@@ -53,11 +54,12 @@ pub async fn pins_add(
     let mut requests = request.pins.into_iter().enumerate().peekable();
     while requests.peek().is_some() {
         let mut slice: Vec<_> = requests.by_ref().take(PLACED_AT_ONCE).collect();
-        slice.retain(|(at, request)| {
-            items[*at] =
-                check_not_denied(ctx, &request.cid).err().map(|error| Line::Failed { error });
-            items[*at].is_none()
-        });
+        for (at, request) in &mut slice {
+            let related = relate(ctx, request, caller).await;
+            let checked = related.and_then(|()| check_not_denied(ctx, &request.cid));
+            items[*at] = checked.err().map(|error| Line::Failed { error });
+        }
+        slice.retain(|(at, _)| items[*at].is_none());
         let (now_ms, avoid) = (ctx.now_committed_ms(), passed_over(ctx));
         let placed = consensus.state.read(|state| {
             let mut fleet = avoid.fleet(state);

@@ -38,6 +38,7 @@ use tokio::time::Instant;
 
 use crate::deny::check_not_denied;
 use crate::pin_spec::wanted;
+use crate::private::pins::relate;
 use crate::quotas::{limiting_leecher, measure_for_caller};
 use crate::reach::ask_member;
 use crate::refusals::not_pinned;
@@ -411,7 +412,8 @@ impl Handles<ops::PinRm, Caller> for Context {
 }
 
 impl Handles<ops::PinAdd, Caller> for Context {
-    async fn handle(&self, request: PinAddRequest, caller: Caller) -> Result<PinInfo, Failure> {
+    async fn handle(&self, mut request: PinAddRequest, caller: Caller) -> Result<PinInfo, Failure> {
+        relate(self, &mut request, caller).await?;
         let consensus = self.consensus();
         if request.origin.is_some() {
             // It is an add, whose user waits.

@@ -23,6 +23,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::deny::check_not_denied;
 use crate::pins::{Claimant, PassedOver, committed_pin, passed_over, plan_upsert};
+use crate::private::pins::relate;
 use crate::quotas::measure_for_caller;
 use crate::remote_claims::check_before_pinning;
 use crate::{Caller, Context};
@@ -143,9 +144,10 @@ async fn collect_receipts(
 impl Handles<ops::PinPush, Caller> for Context {
     async fn handle(
         &self,
-        PinPushRequest { pin, blocks }: PinPushRequest,
+        PinPushRequest { mut pin, blocks }: PinPushRequest,
         caller: Caller,
     ) -> Result<PinPushed, Failure> {
+        relate(self, &mut pin, caller).await?;
         let cid = pin.cid.clone();
         check_not_denied(self, &cid)?;
         check_before_pinning(self, &pin).await?;

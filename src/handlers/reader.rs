@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{Failure, Reach, ReadAhead, Reader};
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Fetcher};
+use ipfs_kit_actors::content::ipfs::read::{Access, Blocks, Fetcher, Stored};
 use ipfs_kit_actors::content::ipfs::stored_range;
 use ipfs_kit_actors::content::scratch::new_visited;
 use ipfs_kit_actors::content::tiers::Purpose;
@@ -17,15 +17,17 @@ use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::read::Lookahead;
 use ipfs_kit_content::walk::Visited;
+use ipfs_kit_core::access::Secret;
 use ipfs_kit_core::cache::figures::{LocalTier, Tier};
 use ipfs_kit_core::cache::heat::Heat;
 use ipfs_kit_core::cache::memory::Reason;
+use ipfs_kit_core::error_code::Code;
 use tokio::sync::{Mutex, Semaphore};
 
-use crate::Context;
 use crate::content::{read_failure, sources};
 use crate::deny::denylist;
 use crate::refusals::stopping;
+use crate::{Context, failure};
 
 const _: () = assert!(ipfs_kit_actors::api::CHUNK_BYTES == ipfs_kit_store::blocks::CHUNK_BYTES);
 
@@ -40,24 +42,28 @@ const DISK_READS_MAX: usize = 6;
 
 const WHOLE: Range<usize> = 0..usize::MAX;
 
+#[derive(Clone)]
 pub struct NodeReader {
     ctx: Arc<Context>,
-    hot: MemoryTier,
-    disk_reads: Semaphore,
+    hot: Arc<MemoryTier>,
+    disk_reads: Arc<Semaphore>,
+    /// Public, except for a share.
+    access: Access,
 }
 
 impl NodeReader {
     pub fn new(ctx: Arc<Context>) -> Self {
         let hot =
             MemoryTier::new(HOT_BYTES_MIN.max(ctx.tiers.held(LocalTier::Memory).max_bytes / 2));
-        Self { ctx, hot, disk_reads: Semaphore::new(DISK_READS_MAX) }
+        let disk_reads = Arc::new(Semaphore::new(DISK_READS_MAX));
+        Self { ctx, hot: Arc::new(hot), disk_reads, access: Access::default() }
     }
 
     async fn read_disk(&self, cid: Cid, range: Range<usize>) -> Result<Option<Bytes>, Failure> {
         let parts = &self.ctx.parts;
         let Some(len) = self.stored_len(&cid) else { return Ok(None) };
         let _permit = self.disk_reads.acquire().await.map_err(|_| stopping())?;
-        let blocks = parts.blocks.clone();
+        let (blocks, cid) = (parts.blocks.clone(), self.access.key(&cid));
         let detach = move |bytes: Bytes| {
             if bytes.len() < len { Bytes::copy_from_slice(&bytes) } else { bytes }
         };
@@ -70,7 +76,7 @@ impl NodeReader {
         if block.len() <= HOT_BLOCK_BYTES_MAX {
             // The store's buffer may be larger than the block.
             let block = Bytes::copy_from_slice(block);
-            self.hot.put(0, cid.into(), block, Heat::first(0), Reason::Read);
+            self.hot.put(0, self.access.key(cid).into(), block, Heat::first(0), Reason::Read);
         }
     }
 
@@ -81,16 +87,17 @@ impl NodeReader {
     /// Where to look for a block below `root` that is not stored.
     async fn elsewhere(&self, root: Cid, cid: Cid, reach: Reach) -> Blocks {
         let (ipfs, tiers) = (self.ctx.ipfs.clone(), self.ctx.tiers.clone());
-        let sources = match reach == Reach::Node || tiers.is_cached(&cid) {
+        let sources = match reach == Reach::Node || tiers.is_cached(&self.access.key(&cid)) {
             true => Shared::default(),
-            false => sources(&self.ctx, root.into()).await,
+            false => sources(&self.ctx, self.access.key(&root).into()).await,
         };
         let farthest = match reach {
             Reach::Node => Tier::Disk,
             Reach::Cluster => Tier::Members,
             Reach::Anywhere => Tier::Remote,
         };
-        Blocks { ipfs, sources, tiers, purpose: Purpose::Read(Shared::default()), farthest }
+        let (purpose, access) = (Purpose::Read(Shared::default()), self.access.clone());
+        Blocks { ipfs, sources, tiers, purpose, farthest, access }
     }
 }
 
@@ -103,10 +110,11 @@ struct NodeReadAhead {
 
 impl NodeReadAhead {
     async fn fetcher(&self, cid: Cid) -> Result<Fetcher, Failure> {
-        let (denylist, store) = (self.reader.denylist()?, self.reader.ctx.blocks.clone());
+        let (denylist, store) =
+            (self.reader.denylist()?, Stored::new(&self.reader.ctx.blocks, &self.reader.access));
         let mut fetcher = Fetcher::new(self.reader.elsewhere(self.root, cid, self.reach).await);
         fetcher.excluded = Box::new(move |cid| {
-            denylist.denies(cid) || (Codec::of(cid) == Some(Codec::Raw) && store.has(cid))
+            denylist.denies(cid) || (Codec::of(cid) == Some(Codec::Raw) && store.has(*cid))
         });
         Ok(fetcher)
     }
@@ -135,7 +143,7 @@ impl ReadAhead for NodeReadAhead {
 
 impl Reader for NodeReader {
     fn at_hand(&self, cid: &Cid) -> Option<Bytes> {
-        let store = &self.ctx.blocks;
+        let (store, cid) = (&self.ctx.blocks, &self.access.key(cid));
         // A block that was collected is not served from memory either.
         let hot = || self.hot.get(0, &cid.into()).filter(|_| store.has_cached(cid));
         let cached = || store.get_cached(cid, WHOLE).inspect(|block| self.keep_hot(cid, block));
@@ -143,7 +151,7 @@ impl Reader for NodeReader {
     }
 
     fn note_read(&self, root: &Cid) {
-        self.ctx.note_read(root);
+        self.ctx.note_read(&self.access.key(root));
     }
 
     fn new_visited(&self) -> Visited {
@@ -151,11 +159,11 @@ impl Reader for NodeReader {
     }
 
     fn stored_len(&self, cid: &Cid) -> Option<usize> {
-        self.ctx.blocks.size(cid).map(|len| len as usize)
+        self.ctx.blocks.size(self.access.key(cid)).map(|len| len as usize)
     }
 
     fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes> {
-        let read = self.ctx.blocks.get_unverified(cid);
+        let read = self.ctx.blocks.get_unverified(self.access.key(cid));
         read.inspect_err(|error| tracing::error!(%error, "a block can't be served")).ok()?
     }
 
@@ -165,7 +173,7 @@ impl Reader for NodeReader {
         range: Range<usize>,
     ) -> BoxFuture<'_, Result<Option<Bytes>, Failure>> {
         Box::pin(async move {
-            match self.ctx.blocks.get_cached(cid, range.clone()) {
+            match self.ctx.blocks.get_cached(self.access.key(&cid), range.clone()) {
                 Some(bytes) => Ok(Some(bytes)),
                 None => self.read_disk(cid, range).await,
             }
@@ -199,6 +207,20 @@ impl Reader for NodeReader {
         reach: Reach,
     ) -> Arc<dyn ReadAhead> {
         Arc::new(NodeReadAhead { reader: self, root, reach, state: Mutex::new((ahead, None)) })
+    }
+
+    fn shared(&self, secret: &Secret) -> Result<(Cid, Arc<dyn Reader>), Failure> {
+        let now_ms = self.ctx.clock.wall_ms();
+        let share =
+            self.ctx.privacy(|privacy| privacy.verify(secret, now_ms)).ok_or_else(|| {
+                failure(Code::NotFound, "this link is unknown, has expired or was revoked".into())
+            })?;
+        if !self.ctx.is_trusted(self.ctx.local_caller()) {
+            let message = "a leecher serves no shares; use the gateway of a master or worker";
+            return Err(failure(Code::NotFound, message.into()));
+        }
+        let reader = Self { access: Access::within(share.cid.audience()), ..self.clone() };
+        Ok((share.cid.public().to_cid(), Arc::new(reader)))
     }
 
     fn denylist(&self) -> Result<Arc<Denylist>, Failure> {

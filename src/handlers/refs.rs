@@ -120,9 +120,10 @@ impl Opens<ops::Refs, Io, Caller> for Context {
         let depth_max = if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 };
         let extent =
             if depth_max == u32::MAX { Extent::Nodes } else { Extent::Selected(Scope::Block) };
+        let (blocks, root) = (blocks_of(&self, root.clone(), caller).await, root.public());
         let refs = Refs {
             dag: DagReader::new(
-                blocks_of(&self, root.clone(), caller).await,
+                blocks,
                 Lookahead::new(root.to_cid(), extent).distinct(options.unique),
             ),
             depth_max,

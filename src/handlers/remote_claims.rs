@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::{AddEvent, Failure};
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, Nothing, PinAddRequest, PinInfo};
 use ipfs_kit_core::remote::catalogs::Catalogs;
 use ipfs_kit_core::remote::{Remote, marks};
@@ -34,11 +35,12 @@ pub fn cannot_archive() -> Failure {
 /// Checks the remotes that a new claim names, or names the default ones.
 pub(crate) fn resolve_remotes(
     catalogs: &Catalogs,
+    root: &Cid,
     metadata: &mut Metadata,
     takes_default: bool,
 ) -> Result<(), Failure> {
     if takes_default {
-        marks::default_to(metadata, catalogs.defaults());
+        marks::default_to(metadata, catalogs.defaults().filter(|it| it.kind.may_hold(root)));
     }
     let mut names: BTreeSet<String> = marks::remotes(metadata).map(str::to_owned).collect();
     if names.len() == 1 && names.contains(marks::NO_REMOTE) {
@@ -46,6 +48,15 @@ pub(crate) fn resolve_remotes(
     }
     if let Some(unknown) = names.iter().find(|name| catalogs.get(name).is_none()) {
         return Err(no_remote(unknown));
+    }
+    let publishes =
+        |name: &&String| catalogs.get(name).is_some_and(|it| !it.remote().kind.may_hold(root));
+    if let Some(name) = names.iter().find(publishes) {
+        return Err(failure(
+            Code::Usage,
+            format!("the remote {name} would publish private content"),
+        )
+        .hint("name an S3 remote, or none"));
     }
     marks::set_remotes(metadata, names);
     Ok(())
@@ -83,7 +94,8 @@ pub fn with_remotes(
     }
     let is_new = request.replaces.as_ref().is_none_or(|old| old.expected.is_none());
     let declines = !request.direct && marks::remotes(metadata).eq([marks::NO_REMOTE]);
-    resolve_remotes(catalogs, metadata, is_new && !request.direct && !request.source.is_task())?;
+    let takes_default = is_new && !request.direct && !request.source.is_task();
+    resolve_remotes(catalogs, &request.cid, metadata, takes_default)?;
     check_not_direct(metadata, request.direct)?;
     if !is_zero && !marks::is_archived(metadata) {
         // A standalone node keeps the refusal, for the default remote of a cluster that it joins.

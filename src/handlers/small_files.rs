@@ -16,8 +16,9 @@ use tokio::sync::mpsc;
 
 use crate::adding::add;
 use crate::content::open_file;
+use crate::private::may_read;
 use crate::refusals::stopping;
-use crate::{Caller, Context, failure};
+use crate::{Caller, Context, Privacy, failure};
 
 /// Lists that are kept in memory.
 const LISTS_MAX: usize = 4;
@@ -88,8 +89,9 @@ pub(crate) async fn read_small(
     ctx: &Context,
     path: &str,
     max: usize,
+    caller: Caller,
 ) -> Result<(Cid, Bytes), Failure> {
-    let file = open_file(ctx, path, ByteRange::default(), ctx.local_caller()).await?;
+    let file = open_file(ctx, path, ByteRange::default(), caller).await?;
     if file.size_bytes > max as u64 {
         return Err(failure(Code::TooLarge, format!("{path} has more than {max} bytes")));
     }
@@ -102,7 +104,15 @@ pub(crate) async fn read_small(
 }
 
 /// A fan-out's list or manifest, which is read once for all items that start here.
-pub(crate) async fn cached_list(ctx: &Context, cid: &Cid) -> Result<Arc<[String]>, Failure> {
+pub(crate) async fn cached_list(
+    ctx: &Context,
+    cid: &Cid,
+    caller: Caller,
+) -> Result<Arc<[String]>, Failure> {
+    // All users share the cache, so its keys say who may read a list.
+    let audience = cid.audience().filter(|audience| may_read(ctx, caller, *audience));
+    let privacy = audience.map_or(Privacy::Public, Privacy::Within);
+    let (cid, caller) = (&cid.for_audience(audience), Caller { privacy, ..caller });
     let list = ctx.lists.write(|lists| {
         let known = lists.iter().position(|(of, _)| of == cid).and_then(|at| lists.remove(at));
         let list = known.map(|(_, list)| list).unwrap_or_default();
@@ -110,7 +120,7 @@ pub(crate) async fn cached_list(ctx: &Context, cid: &Cid) -> Result<Arc<[String]
         lists.push_front((cid.clone(), Arc::clone(&list)));
         list
     });
-    let load = || load_list(ctx, cid, limits::TASK_MANIFEST_BYTES_MAX).map_ok(Arc::from);
+    let load = || load_list(ctx, cid, limits::TASK_MANIFEST_BYTES_MAX, caller).map_ok(Arc::from);
     list.get_or_try_init(load).await.cloned()
 }
 
@@ -119,8 +129,9 @@ pub(crate) async fn load_list(
     ctx: &Context,
     cid: &Cid,
     max: usize,
+    caller: Caller,
 ) -> Result<Vec<String>, Failure> {
-    let (_, bytes) = read_small(ctx, &cid.to_string(), max).await?;
+    let (_, bytes) = read_small(ctx, &cid.to_string(), max, caller).await?;
     let parse = move || {
         // Very many short texts would take many times their bytes.
         if bytes.iter().filter(|byte| **byte == b'"').count() > QUOTES_MAX {

@@ -15,6 +15,7 @@ use crate::blocks::{block, verify};
 use crate::cars::{export_car, import_car};
 use crate::content::{list_directory, open_file, walk_tree};
 use crate::dag::{put, value};
+use crate::private::writing;
 use crate::{Caller, Context};
 
 impl Opens<ops::Add, Io, Caller> for Context {
@@ -23,7 +24,10 @@ impl Opens<ops::Add, Io, Caller> for Context {
         (source, options, events): Input<ops::Add>,
         caller: Caller,
     ) -> Result<Added, Failure> {
-        add(&self, source, options, events, caller).await
+        let is_private = if options.only_hash { Some(false) } else { options.private };
+        let added =
+            add(&self, source, options, events, writing(&self, caller, is_private).await?).await?;
+        Ok(Added { root: added.root.public(), ..added })
     }
 }
 
@@ -66,7 +70,7 @@ impl Opens<ops::BlockPut, Io, Caller> for Context {
         (data, options): Input<ops::BlockPut>,
         caller: Caller,
     ) -> Result<Put, Failure> {
-        put(&self, data, options, caller).await
+        put(&self, data, options, writing(&self, caller, None).await?).await
     }
 }
 
@@ -76,7 +80,7 @@ impl Opens<ops::DagPut, Io, Caller> for Context {
         (data, options): Input<ops::DagPut>,
         caller: Caller,
     ) -> Result<Put, Failure> {
-        put(&self, data, options, caller).await
+        put(&self, data, options, writing(&self, caller, None).await?).await
     }
 }
 
@@ -108,6 +112,7 @@ impl Opens<ops::DagImport, Io, Caller> for Context {
         (car, options, events): Input<ops::DagImport>,
         caller: Caller,
     ) -> Result<CarImported, Failure> {
+        let caller = writing(&self, caller, options.private).await?;
         import_car(&self, car, options, events, caller).await
     }
 }

@@ -98,7 +98,7 @@ impl Handles<ops::RoutingFindProviders, Caller> for Context {
 
 impl Handles<ops::RoutingProvide, Caller> for Context {
     async fn handle(&self, request: CidRequest, _: Caller) -> Result<Announced, Failure> {
-        let (swarm, cid) = (swarm(self)?, request.cid);
+        let (swarm, cid) = (swarm(self)?, request.cid.public());
         if !swarm.info().await?.serves {
             return Err(failure(
                 Code::NotPermitted,

@@ -4,7 +4,7 @@ mod logs;
 mod preparing;
 mod reuse;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ipfs_kit_actors::api::{AddOptions, Failure};
@@ -15,6 +15,7 @@ use ipfs_kit_core::access::{Scope, task_namespace, task_owner};
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::command::{Op, Outcome};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
@@ -28,11 +29,13 @@ use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::task::batch::BatchedSubmission;
 use ipfs_kit_core::task::messages::TaskOp;
-use ipfs_kit_core::task::spec::{Kind, TaskSpec};
+use ipfs_kit_core::task::spec::{Input, Kind, Source, TaskSpec};
 use ipfs_kit_core::task::table::{Entry, Tasks};
 use ipfs_kit_core::task::{TaskId, TaskRefusal};
 
 use crate::adding::options::plan;
+use crate::paths::split_path;
+use crate::private::locate;
 use crate::refusals::{busy, not_leader};
 use crate::tasks::reuse::reusable;
 use crate::{Caller, Context, failure};
@@ -124,6 +127,31 @@ pub async fn check_level(ctx: &Context, feature: Feature, what: &str) -> Result<
         .hint("upgrade the other members first; `cluster.programs` shows their versions"))
 }
 
+/// Names the private inputs of a task by their internal CIDs. A job reads no others.
+async fn locate_inputs(
+    ctx: &Context,
+    spec: &mut TaskSpec,
+    located: &mut BTreeMap<Cid, Cid>,
+    caller: Caller,
+) -> Result<(), Failure> {
+    let steps = [&mut spec.run].into_iter().chain(&mut spec.reduce);
+    let modules = steps.filter(|step| step.kind == Kind::Wasm).map(|step| &mut step.program);
+    for text in spec.inputs.iter_mut().chain(modules) {
+        let Some(Input { source: Source::Content { root, path }, .. }) = Input::parse(0, text)
+        else {
+            continue;
+        };
+        if !located.contains_key(&root) {
+            located.insert(root.clone(), locate(ctx, &root, caller).await?);
+        }
+        if located[&root] != root {
+            let (name, rest) = (&text[..text.len() - path.len()], split_path(&path)?.1);
+            *text = format!("{name}{}/{rest}", located[&root]).trim_end_matches('/').to_owned();
+        }
+    }
+    Ok(())
+}
+
 /// The command that submits these for the caller.
 async fn submission(
     ctx: &Context,
@@ -132,6 +160,7 @@ async fn submission(
 ) -> Result<TaskOp, Failure> {
     check_level(ctx, Feature::Tasks, "tasks").await?;
     let (by, role) = ctx.standing(caller)?;
+    let mut located = BTreeMap::new();
     for spec in &mut specs {
         if let chunker @ Some(_) = spec.results.chunker.clone() {
             plan(ctx, &AddOptions { chunker, ..AddOptions::default() })?;
@@ -144,6 +173,7 @@ async fn submission(
             check_level(ctx, Feature::Gpus, "GPUs").await?;
         }
         check_kinds(spec, caller)?;
+        locate_inputs(ctx, spec, &mut located, caller).await?;
         if !caller.principal.has(Scope::Admin) {
             let earlier: BTreeSet<TaskId> = spec.references().collect();
             for id in earlier {

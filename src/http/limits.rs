@@ -14,7 +14,9 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use hyper::body::{Frame, SizeHint};
+use ipfs_kit_model::access::{SHARE_PREFIX, Secret};
 use ipfs_kit_model::throttle::Throttle;
+use percent_encoding::percent_decode_str;
 use tokio::time::{Instant, Sleep};
 
 use super::listener_meter::ListenerMeter;
@@ -208,9 +210,14 @@ impl Drop for Visit {
         if let Some((method, host, uri)) = &self.logged {
             let client =
                 self.client.map_or_else(|| "local".to_owned(), |address| address.to_string());
+            // The path of a share is its secret, in whichever way it is escaped.
+            let decoded = percent_decode_str(uri.path()).decode_utf8_lossy();
+            let is_secret = |name: &str| Secret::from_hex(name.as_bytes()).is_some();
+            let is_share = decoded.contains(SHARE_PREFIX) && decoded.split('/').any(is_secret);
+            let target = if is_share { format!("{SHARE_PREFIX}…") } else { uri.to_string() };
             let (status, bytes, aborted) = (self.status, self.sent_bytes, self.is_aborted);
             let ms = self.begun.elapsed().as_millis() as u64;
-            tracing::info!(%client, %method, ?host, target = ?uri.to_string(), status, bytes, ms, aborted, "request");
+            tracing::info!(%client, %method, ?host, ?target, status, bytes, ms, aborted, "request");
         }
     }
 }

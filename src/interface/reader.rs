@@ -9,6 +9,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::read::Lookahead;
 use ipfs_kit_content::walk::{ScratchError, Visited};
+use ipfs_kit_model::access::Secret;
 use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::proto::OperationFailure as Failure;
 
@@ -26,7 +27,7 @@ pub enum Reach {
 /// The unit in which the store reads and checks a part of a block.
 pub const CHUNK_BYTES: usize = 16 << 10;
 
-/// Verified blocks, and the rules about serving them. Usable from any thread.
+/// Verified public blocks, and the rules about serving them. Usable from any thread.
 pub trait Reader: Send + Sync {
     /// A block that is in memory or in the page cache. It never waits.
     fn at_hand(&self, cid: &Cid) -> Option<Bytes>;
@@ -64,6 +65,14 @@ pub trait Reader: Send + Sync {
 
     /// An empty map that overflows into the data directory.
     fn new_visited(&self) -> Visited;
+
+    /// The root that the secret of a share leads to, and a reader for what is below it.
+    ///
+    /// # Errors
+    /// `E_NOT_FOUND` if there is no such share, or it has expired.
+    fn shared(&self, _secret: &Secret) -> Result<(Cid, Arc<dyn Reader>), Failure> {
+        Err(Failure::new(Code::NotFound, "this node has no shares"))
+    }
 
     /// The denylist as this node has it now.
     ///

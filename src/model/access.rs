@@ -108,7 +108,10 @@ impl Need {
     }
 }
 
-/// The secret of a named token. `Debug` does not show it.
+/// What the path of a share's link begins with. The secret follows, in hexadecimal.
+pub const SHARE_PREFIX: &str = "/share/";
+
+/// The secret of a named token or a share. `Debug` does not show it.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret(pub [u8; 32]);
 
@@ -118,8 +121,13 @@ impl Secret {
 
     /// Parses a token as a client sends it; `None` if it does not have the form of one.
     pub fn parse(text: &[u8]) -> Option<Self> {
+        Self::from_hex(text.strip_prefix(Self::PREFIX.as_bytes())?)
+    }
+
+    /// Parses the secret in a share's link.
+    pub fn from_hex(text: &[u8]) -> Option<Self> {
         let mut secret = [0; 32];
-        hex::decode_to_slice(text.strip_prefix(Self::PREFIX.as_bytes())?, &mut secret).ok()?;
+        hex::decode_to_slice(text, &mut secret).ok()?;
         Some(Self(secret))
     }
 

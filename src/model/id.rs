@@ -7,6 +7,7 @@ use std::str::FromStr;
 use std::sync::LazyLock;
 
 use data_encoding::{Encoding, Specification};
+pub use ipfs_kit_private::Audience;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -242,6 +243,34 @@ impl Cid {
         const VERSION_1: u8 = 1;
         const RAW: u8 = 0x55;
         self.as_bytes().starts_with(&[VERSION_1, RAW])
+    }
+
+    /// Who may read it, if it is the internal CID of a private block.
+    pub fn audience(&self) -> Option<Audience> {
+        match self.as_bytes() {
+            [1, 0..0x80, 0..0x80, ..] | [0x12, ..] => None,
+            _ => Audience::of(&self.to_cid()),
+        }
+    }
+
+    /// Whether it is the internal CID of a private block.
+    pub fn is_private(&self) -> bool {
+        self.audience().is_some()
+    }
+
+    /// The internal CID of the same bytes in an audience, or the public one.
+    #[must_use]
+    pub fn for_audience(&self, audience: Option<Audience>) -> Self {
+        if self.audience() == audience {
+            return self.clone();
+        }
+        ipfs_kit_private::key(audience, &self.to_cid()).into()
+    }
+
+    /// The CID that users know.
+    #[must_use]
+    pub fn public(&self) -> Self {
+        self.for_audience(None)
     }
 
     /// The parsed form, for the rooms that look inside.

@@ -116,6 +116,8 @@ pub enum Feature {
     Sites,
     /// Masters and workers act for named users, who own their tasks' outputs and their recovered files.
     Delegation,
+    /// There is private content, and links that share it.
+    Private,
 }
 
 impl Level {
@@ -164,7 +166,7 @@ impl Level {
             | Feature::PathRequests
             | Feature::Pushes => 14,
             Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
-            Feature::Delegation => 16,
+            Feature::Delegation | Feature::Private => 16,
         };
         self.0 >= since
     }

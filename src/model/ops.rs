@@ -47,6 +47,7 @@ mod pin_sizes;
 mod pin_summary;
 mod pin_wait;
 mod pins;
+mod private;
 mod programs;
 mod pushes;
 mod raft;
@@ -138,6 +139,10 @@ pub use pin_wait::PinWaitRequest;
 pub use pins::{
     Assignment, ClaimInfo, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
     PinRmRequest, PinStatusKind, PinsAdopted, ReplicaInfo,
+};
+pub use private::{
+    FilesPrivateRequest, PrivateDefaultRequest, PrivateDefaults, ShareCreateRequest, ShareCreated,
+    ShareInfo, ShareList, ShareRequest, ShareStoreRequest,
 };
 pub use programs::{MemberProgram, ProgramList};
 pub use pushes::{FilesPushRequest, FilesPushed, PinPushRequest, PinPushed, PushedBlocks};

@@ -43,6 +43,11 @@ impl RemoteKind {
     pub fn has_packs(self) -> bool {
         self != Self::Pinning
     }
+
+    /// Whether it may have a copy of a root. All but S3 publish what they store.
+    pub fn may_hold(self, root: &crate::id::Cid) -> bool {
+        self == Self::S3 || !root.is_private()
+    }
 }
 
 impl fmt::Display for RemoteKind {

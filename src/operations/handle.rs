@@ -11,7 +11,7 @@ use ipfs_kit_handlers::Caller;
 use ipfs_kit_handlers::authentication::{authenticate, authorise_client};
 use ipfs_kit_handlers::reader::NodeReader;
 
-use crate::Operations;
+use crate::{Operations, private};
 
 /// A handle that runs every operation for `caller`, who is a user of this node.
 pub(super) fn node(operations: Arc<Operations>, caller: Caller) -> Arc<dyn api::Node> {
@@ -50,7 +50,14 @@ impl api::Node for Handle {
         input: Erased,
     ) -> BoxFuture<'static, Result<Erased, Failure>> {
         match authorise_client(&self.operations.ctx, self.caller, name) {
-            Ok(caller) => Box::pin(Arc::clone(&self.operations).open_erased(name, input, caller)),
+            Ok(caller) => {
+                let opening = Arc::clone(&self.operations).open_erased(name, input, caller);
+                Box::pin(async move {
+                    let mut output = opening.await.map_err(private::explain)?;
+                    private::show(&mut *output, caller);
+                    Ok(output)
+                })
+            }
             Err(failure) => Box::pin(std::future::ready(Err(failure))),
         }
     }

@@ -6,6 +6,7 @@
 mod audit;
 mod handle;
 mod owners;
+mod private;
 mod service;
 mod site;
 

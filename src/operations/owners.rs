@@ -101,7 +101,7 @@ unary! {
         TaskItems TaskKinds TaskLogs TaskLs TaskRetry TaskRun TaskShow TaskSpecShow TaskWait TasksSubmit
         TokenCreate TokenLs TokenRevoke Whoami;
     files, direct: FilesChcid FilesChmod FilesCp FilesFlush FilesHeadShow FilesHistory FilesLs FilesMkdir
-        FilesMv FilesRm FilesStat FilesTouch;
+        FilesMv FilesPrivate FilesRm FilesStat FilesTouch;
     files, queued: FilesCommit FilesPush FilesRelease FilesReset FilesStage FilesTurn;
     follows, direct: PinFollowResolve PinFollows;
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
@@ -110,12 +110,13 @@ unary! {
     names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow SiteGateway SiteLs;
     names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm
         SiteKeyExport SiteKeyImport SitePublish SiteRm SiteRollback;
-    remotes, direct: RemoteLocate RemoteLs RemoteOffer RemoteOrigins RemoteRange RemoteStatus
+    remotes, direct: RemoteLocate RemoteLs RemoteOffer RemoteOrigins RemoteRange RemoteRead RemoteStatus
         ServiceAdd ServiceLs ServicePinAdd ServicePinLs ServicePinRm ServicePinShow ServiceRm;
     remotes, queued: PinArchive PinRestore RemoteAdd RemoteBackup RemoteCheck RemoteForget RemoteProbe
         RemoteReads RemoteReconcile RemoteRm RemoteSet RemoteSuspect RemoteVerify;
-    users, direct: ApiTokenLs AuditLs UserLs;
-    users, queued: ApiTokenCreate ApiTokenRevoke ApiTokenStore UserAdd UserQuota UserRm;
+    users, direct: ApiTokenLs AuditLs PrivateDefault PrivateEnable ShareCreate ShareLs UserLs;
+    users, queued: ApiTokenCreate ApiTokenRevoke ApiTokenStore PrivateDefaultSet ShareRm ShareStore UserAdd
+        UserQuota UserRm;
 }
 
 macro_rules! streamed {

@@ -27,6 +27,7 @@ use ipfs_kit_handlers::here::{is_pinning, protect_local_content};
 use ipfs_kit_handlers::index::upkeep::flush_as_leader;
 use ipfs_kit_handlers::jobs::batch::do_batch;
 use ipfs_kit_handlers::jobs::do_job;
+use ipfs_kit_handlers::private::blocks_of_pin;
 use ipfs_kit_handlers::{Caller, Services};
 use ipfs_kit_remotes::reads::note_read;
 use ipfs_kit_remotes::release::check_before_archiving;
@@ -35,7 +36,7 @@ use ipfs_kit_supervision::ChildSpec;
 
 use crate::audit::handle_and_audit;
 use crate::site::{admit_as, route_request, run_forwarded, serve};
-use crate::{Operations, handle};
+use crate::{Operations, handle, private};
 
 impl Dispatcher for Operations {
     type By = Caller;
@@ -77,23 +78,7 @@ impl Dispatcher for Operations {
         request: Erased,
         caller: Caller,
     ) -> Result<Erased, Failure> {
-        if let Some(standalone) = &self.standalone {
-            return Box::pin(requests::run(&standalone.current(), route.name, request, caller))
-                .await;
-        }
-        let may_lease = is_pinning(&request) && self.ctx.check_not_leaving().is_ok();
-        let request = protect_local_content(&self.ctx, request).await?;
-        let response = match untyped_claims(&self.ctx, caller) {
-            Some(claims) => claims.run(route.name, request).await,
-            None => route_request(self, route, request, caller).await,
-        }?;
-        if may_lease {
-            // The leader ignores a lease whose pin is not committed yet.
-            self.ctx.check_not_leaving().map_err(|error| {
-                error.hint("the pin is committed, but its content may leave with this member; check it with `pin.status` on another one")
-            })?;
-        }
-        Ok(response)
+        private::run(self, route, request, caller).await
     }
 
     async fn run_here(
@@ -104,6 +89,31 @@ impl Dispatcher for Operations {
     ) -> Result<Erased, Failure> {
         handle_and_audit(self, route, request, caller).await
     }
+}
+
+/// Runs a client's request on exactly the roots that it names.
+pub(crate) async fn run_as_named(
+    operations: &Operations,
+    route: &Route<Operations, Caller>,
+    request: Erased,
+    caller: Caller,
+) -> Result<Erased, Failure> {
+    if let Some(standalone) = &operations.standalone {
+        return Box::pin(requests::run(&standalone.current(), route.name, request, caller)).await;
+    }
+    let may_lease = is_pinning(&request) && operations.ctx.check_not_leaving().is_ok();
+    let request = protect_local_content(&operations.ctx, request).await?;
+    let response = match untyped_claims(&operations.ctx, caller) {
+        Some(claims) => claims.run(route.name, request).await,
+        None => route_request(operations, route, request, caller).await,
+    }?;
+    if may_lease {
+        // The leader ignores a lease whose pin is not committed yet.
+        operations.ctx.check_not_leaving().map_err(|error| {
+                error.hint("the pin is committed, but its content may leave with this member; check it with `pin.status` on another one")
+            })?;
+    }
+    Ok(response)
 }
 
 impl NodeService for Operations {
@@ -206,5 +216,9 @@ impl RemoteReader for Operations {
 
     fn remote_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
         Box::pin(async move { self.remotes.current().remote_blocks(cids).await })
+    }
+
+    fn private_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
+        Box::pin(blocks_of_pin(&self.ctx, cids))
     }
 }

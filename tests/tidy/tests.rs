@@ -57,6 +57,7 @@ const BANNED: &[(&str, &[&str])] = &[
         "src/executor/Cargo.toml",
         &["tokio", "actix", "libp2p", "wasmtime", "ipfs-kit-store", "ipfs-kit-actors"],
     ),
+    ("src/private/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
     ("src/yaml/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/tabular/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/frames/Cargo.toml", &["actix", "libp2p", "raft", "axum", "getrandom", "ipfs-kit-"]),
@@ -155,7 +156,9 @@ fn no_room_knows_what_it_must_not() {
         let manifest = std::fs::read_to_string(root().join(path)).unwrap();
         let is_own_model =
             |name: &String| *path == "src/core/Cargo.toml" && name == "ipfs-kit-model";
-        for name in dependencies(&manifest).into_iter().filter(|name| !is_own_model(name)) {
+        // A format that the model, the codecs and the store share. It depends on none of them.
+        let is_checked = |name: &String| !is_own_model(name) && name != "ipfs-kit-private";
+        for name in dependencies(&manifest).into_iter().filter(is_checked) {
             let hit = banned
                 .iter()
                 .find(|ban| name == **ban || (ban.ends_with('-') && name.starts_with(**ban)));

@@ -23,7 +23,7 @@ fn unchanged_and_renamed_entries_are_skipped_and_changed_ones_are_paired() {
     let mut base = Base::default();
     let before = node(&[("a", "same"), ("b", "old"), ("c", "renamed")]);
     let now = node(&[("a", "same"), ("aa", "added"), ("b", "new"), ("d", "renamed")]);
-    base.compare(&before, &now);
+    base.compare((&cid("before"), &before), (&cid("now"), &now));
     let covered = ["same", "renamed", "added", "new"].map(|text| base.covers(&cid(text)));
     assert_eq!(covered, [true, true, false, false]);
     assert_eq!(base.earlier, BTreeMap::from([(cid("new"), cid("old"))]));
@@ -32,6 +32,7 @@ fn unchanged_and_renamed_entries_are_skipped_and_changed_ones_are_paired() {
 #[test]
 fn the_parts_of_a_file_are_paired_by_position() {
     let mut base = Base::default();
-    base.compare(&node(&[("", "one"), ("", "two")]), &node(&[("", "new"), ("", "two")]));
+    let (before, now) = (node(&[("", "one"), ("", "two")]), node(&[("", "new"), ("", "two")]));
+    base.compare((&cid("before"), &before), (&cid("now"), &now));
     assert_eq!(base.earlier, BTreeMap::from([(cid("new"), cid("one"))]));
 }

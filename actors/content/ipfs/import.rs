@@ -9,6 +9,7 @@ use ipfs_kit_content::import::{
     BlockSink, FileImporter, Hashing, ImportError as ContentError, ImportedTree, SinkError,
     TreeBuilder,
 };
+use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_content::profile::ImportParams;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -39,6 +40,8 @@ pub struct ImportPlan {
     pub keep_until_ms: Option<u64>,
     /// Whether every entry gets an event. The import then waits for the receiver, so it needs a thread of its own.
     pub reports_entries: bool,
+    /// Whose the blocks are, if they are private. Only [`Imported::root`] shows that.
+    pub audience: Option<Audience>,
 }
 
 /// What becomes of the blocks of an import.
@@ -89,8 +92,9 @@ impl Imported {
 }
 
 /// The importer has just computed the CIDs from these bytes.
-fn verified(blocks: Vec<Block>) -> Vec<VerifiedBlock> {
-    blocks.into_iter().map(|block| checked_block(block.cid, block.data)).collect()
+pub fn verified(audience: Option<Audience>, blocks: Vec<Block>) -> Vec<VerifiedBlock> {
+    let verified = |Block { cid, data }| checked_block(private::key(audience, &cid), data);
+    blocks.into_iter().map(verified).collect()
 }
 
 struct StoreSink<'a> {
@@ -99,7 +103,7 @@ struct StoreSink<'a> {
     events: &'a mpsc::Sender<AddEvent>,
     /// The code of the last failure.
     code: Cell<Code>,
-    keep_until_ms: Option<u64>,
+    plan: &'a ImportPlan,
     scratch: StoreScratch,
 }
 
@@ -124,7 +128,7 @@ impl BlockSink for StoreSink<'_> {
             return Err(SinkError::new("cancelled"));
         }
         let Some(store) = self.blocks else { return Ok(()) };
-        let put = store.put_until(&verified(blocks), self.keep_until_ms);
+        let put = store.put_until(&verified(self.plan.audience, blocks), self.plan.keep_until_ms);
         put.map(drop).map_err(|error| self.failed(error))
     }
 }
@@ -137,9 +141,8 @@ pub fn import_blocking(
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<Imported, ImportError> {
     let kept = (plan.blocks != ImportedBlocks::Forgotten).then_some(blocks);
-    let (keep_until_ms, scratch) = (plan.keep_until_ms, StoreScratch::new(blocks));
-    let sink =
-        StoreSink { blocks: kept, events, code: Cell::new(Code::Store), keep_until_ms, scratch };
+    let scratch = StoreScratch::new(blocks);
+    let sink = StoreSink { blocks: kept, events, code: Cell::new(Code::Store), plan, scratch };
     let hashing = NonZero::new(plan.hash_threads).map_or(Hashing::Inline, Hashing::Threads);
     let progress = RefCell::new(Progress { files: 0, bytes: 0, told: (0, 0), events });
     let mut intake = Intake {
@@ -163,7 +166,7 @@ pub fn import_blocking(
     };
     // Nobody may be listening any more; then whoever waits for the result decides.
     let _ = events.try_send(event);
-    Ok(imported)
+    Ok(Imported { root: imported.root.for_audience(plan.audience), ..imported })
 }
 
 /// Makes what was imported durable. Blocks.
@@ -175,11 +178,13 @@ pub fn sync_import(blocks: &BlockStore) -> Result<(), ImportError> {
 pub fn store_tree(
     tree: &ImportedTree,
     blocks: Vec<Block>,
+    audience: Option<Audience>,
     store: &BlockStore,
 ) -> Result<Imported, ImportError> {
-    store.put_verified(&verified(blocks)).map_err(|error| store_error(&error))?;
+    store.put_verified(&verified(audience, blocks)).map_err(|error| store_error(&error))?;
     sync_import(store)?;
-    Ok(Imported { bytes: tree.dag_size_bytes, ..Imported::of_tree(tree) })
+    let root = private::key(audience, &tree.cid).into();
+    Ok(Imported { root, bytes: tree.dag_size_bytes, ..Imported::of_tree(tree) })
 }
 
 /// The sink's own reason, where it was the cause.

@@ -18,9 +18,11 @@ use crate::content::tiers::{Purpose, Tiers};
 use crate::shared::Shared;
 use crate::supervision::{ActorRef, AskError};
 
+mod access;
 mod ahead;
 pub mod here;
 
+pub use access::{Access, Stored};
 pub use ahead::{DagReader, Fetcher, FileReader};
 
 /// Why reading ended. Nothing was changed.
@@ -43,6 +45,13 @@ pub enum Error {
     Busy(#[from] AskError),
 }
 
+impl Error {
+    /// Whether a remote that may have the block could not be read.
+    pub fn has_remote_failed(&self) -> bool {
+        matches!(self, Self::Find(FindError::NotFound { outside, .. }) if outside.has_remote_failed)
+    }
+}
+
 /// Where a reader's blocks come from.
 #[derive(Clone)]
 pub struct Blocks {
@@ -56,6 +65,7 @@ pub struct Blocks {
     pub purpose: Purpose,
     /// The last tier to ask.
     pub farthest: Tier,
+    pub access: Access,
 }
 
 impl Blocks {
@@ -78,6 +88,10 @@ impl Blocks {
     }
 
     async fn ask(&self, find: FindBlocks) -> Result<Vec<(Cid, Bytes)>, Error> {
+        self.access.find(find, |find| self.ask_as_named(find)).await
+    }
+
+    async fn ask_as_named(&self, find: FindBlocks) -> Result<Vec<(Cid, Bytes)>, Error> {
         // A reader that finds everything in memory never waits, and has to let others have its thread all the same.
         tokio::task::consume_budget().await;
         if let Some(found) = self.tiers.all_in_memory(&find.cids, &self.purpose) {
@@ -105,8 +119,8 @@ impl Blocks {
         cids: Vec<Cid>,
         within: Duration,
     ) -> Result<Vec<(Cid, Bytes)>, Error> {
-        let find = FindSome(self.question(cids));
-        Ok(self.ipfs.ask_within(find, within).await??)
+        let ask = |find| async move { Ok(self.ipfs.ask_within(FindSome(find), within).await??) };
+        self.access.find(self.question(cids), ask).await
     }
 
     /// The next item of a cursor, or `None` at its end.

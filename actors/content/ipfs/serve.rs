@@ -4,6 +4,7 @@ use actix::{Handler, Message};
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
+use ipfs_kit_content::private;
 use ipfs_kit_content::read::PathWalk;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::proto::{Response, proof_of};
@@ -111,10 +112,10 @@ pub fn prove(
 
 /// As far as it can be followed here. The receiver follows it too, and reports what is wrong with it.
 fn blocks_of_path(blocks: &BlockStore, (root, names): &DagPath) -> Vec<ipfs_kit_core::id::Cid> {
-    let (mut walk, mut cids) = (PathWalk::new(root.to_cid(), names), Vec::new());
+    let (mut walk, mut cids) = (PathWalk::new(root.public().to_cid(), names), Vec::new());
     let mut read_bytes = 0;
     loop {
-        let cid = walk.needed();
+        let cid = private::key(root.audience(), &walk.needed());
         let block = identity_data(&cid).or_else(|| {
             cids.push(cid.into());
             (Codec::of(&cid) != Some(Codec::Raw)).then(|| blocks.get_unverified(cid).ok())??

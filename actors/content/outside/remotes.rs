@@ -6,6 +6,7 @@ use std::sync::Weak;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::private::Audience;
 
 use crate::content::fetched::{TransferError, Transferred};
 use crate::content::incoming::{Delivery, Destination, Incoming, Source};
@@ -30,6 +31,9 @@ pub trait RemoteReader: Send + Sync {
 
     /// The first of these blocks and some of the others.
     fn remote_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes>;
+
+    /// The same for the blocks of a private pin, which may also be copied from public content in the cluster.
+    fn private_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes>;
 }
 
 /// See the module. It has nothing until it is connected; clones share that.
@@ -56,6 +60,15 @@ impl Remotes {
         }
     }
 
+    async fn for_pin(&self, cids: &[Cid]) -> FromRemotes {
+        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
+            Some(reader) if cids.first().and_then(Audience::of).is_some() => {
+                reader.private_blocks(cids).await
+            }
+            _ => self.blocks(cids).await,
+        }
+    }
+
     /// Stores `first`, and then what else is missing below `root` until the remotes lack a block. Returns what came,
     /// and whether a remote has failed.
     pub(super) async fn bring(
@@ -66,8 +79,10 @@ impl Remotes {
     ) -> Result<(Transferred, bool), TransferError> {
         // A standalone node names the root, whichever block is missing.
         let wanted = if first == root && to.blocks.has(*first) { Vec::new() } else { vec![*first] };
-        let FromRemotes { blocks, has_failed } = self.blocks(&wanted).await;
-        if self.is_empty() || blocks.is_empty() && !wanted.is_empty() {
+        let FromRemotes { blocks, has_failed } = self.for_pin(&wanted).await;
+        if self.is_empty() && Audience::of(root).is_none()
+            || blocks.is_empty() && !wanted.is_empty()
+        {
             return Ok((Transferred::default(), has_failed));
         }
         let store = move |dag: &mut Incoming| {
@@ -93,7 +108,7 @@ impl Source for Packs<'_> {
 
     async fn next(&mut self, more: Vec<Cid>) -> Delivery {
         self.wanted.extend(more);
-        let FromRemotes { blocks, has_failed } = self.remotes.blocks(&self.wanted).await;
+        let FromRemotes { blocks, has_failed } = self.remotes.for_pin(&self.wanted).await;
         let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
         self.wanted.retain(|cid| !came.contains(cid));
         self.has_failed = has_failed;

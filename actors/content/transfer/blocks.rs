@@ -109,10 +109,8 @@ impl Transfer {
             }
         }
         self.sync().await?;
-        if !self.outside.is_empty() {
-            // They are asked for one DAG at a time.
-            came.nowhere.clear();
-        }
+        // They are asked for one DAG at a time.
+        came.nowhere.retain(|root| !self.outside.has_source_for(root));
         Ok((came, absent))
     }
 }

@@ -150,7 +150,8 @@ impl<'a> Roots<'a> {
     /// Those of these roots that are held and to be announced.
     async fn wanted(&self, roots: &[Cid]) -> Result<BTreeSet<Cid>, Failure> {
         let Self { ctx, announce, .. } = *self;
-        let held = ctx.holdings.held_of(roots.to_vec()).await;
+        let public = roots.iter().filter(|root| !root.is_private());
+        let held = ctx.holdings.held_of(public.cloned().collect()).await;
         let (mut wanted, mut cids) = (BTreeSet::new(), Vec::new());
         for (root, label) in held.map_err(|reason| failure(Code::Busy, reason))? {
             match label {

@@ -171,6 +171,7 @@ impl Import<'_> {
     async fn car(&self, upload: &mut Upload) -> Result<(), Failure> {
         let options = self.plan.options.clone();
         let options = CarOptions {
+            private: None,
             pin_roots: self.plan.pins(),
             name: options.name,
             source: options.source,

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use axum::http::header::{CACHE_CONTROL, ETAG};
+use axum::http::header::{CACHE_CONTROL, ETAG, REFERRER_POLICY};
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode, Version};
-use axum::response::Response;
+use axum::http::{HeaderValue, Method, StatusCode, Version};
+use axum::response::{IntoResponse, Response};
 use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::ipns::Name;
@@ -15,6 +15,7 @@ use ipfs_kit_content::path::{ContentPath, Root};
 use ipfs_kit_content::read::{Resolved, ShardCache, Terminal};
 use ipfs_kit_http::proxy::Client;
 use ipfs_kit_interface::{Node, Reach, Reader};
+use ipfs_kit_model::access::{SHARE_PREFIX, Secret};
 use percent_encoding::percent_decode_str;
 
 use crate::asked::{Asked, Site, cleaned};
@@ -134,8 +135,48 @@ impl Gateway {
                 None => (Site::Path, String::new()),
             },
         };
+        if site == Site::Path && asked.path.starts_with(SHARE_PREFIX.as_bytes()) {
+            return Ok(Box::pin(self.answer_share(head, asked)).await);
+        }
         asked.site = site;
         let content_path = [prefix.as_bytes(), &asked.path].concat();
+        self.answer_path(head, asked, content_path).await
+    }
+
+    /// Serves the subtree of a share. No cache keeps the response, and no page passes the link on.
+    async fn answer_share(&self, head: &Parts, mut asked: Asked<'_>) -> Response {
+        let answer = async {
+            let path = asked.path[SHARE_PREFIX.len()..].to_vec();
+            let (secret, rest) = path.split_at(path.iter().take_while(|it| **it != b'/').count());
+            let unknown = || Refusal::new(StatusCode::NOT_FOUND, "this is not the link of a share");
+            let (root, reader) =
+                self.reader.shared(&Secret::from_hex(secret).ok_or_else(unknown)?)?;
+            let link = format!("{SHARE_PREFIX}{}", String::from_utf8_lossy(secret));
+            asked.site = Site::Share { link };
+            // With caches of its own, which no other request sees.
+            let (sniffed, shards) = Default::default();
+            let (node, options, buffers) =
+                (self.node.clone(), self.options.clone(), self.buffers.clone());
+            let gateway = Self { node, reader, options, buffers, sniffed, shards };
+            gateway
+                .answer_path(head, asked, [format!("/ipfs/{root}").as_bytes(), rest].concat())
+                .await
+        };
+        let mut response = answer.await.unwrap_or_else(Refusal::into_response);
+        for (name, value) in
+            [(CACHE_CONTROL, "private, no-store"), (REFERRER_POLICY, "no-referrer")]
+        {
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        response
+    }
+
+    async fn answer_path(
+        &self,
+        head: &Parts,
+        asked: Asked<'_>,
+        content_path: Vec<u8>,
+    ) -> Result<Response, Refusal> {
         let is_local = asked.items(CACHE_CONTROL).any(|item| item == "only-if-cached");
         let reach = if is_local { Reach::Node } else { self.options.reach };
         let response =
@@ -187,7 +228,8 @@ impl Gateway {
             ahead: None,
         };
         let mut request = Resolving { asked, content_path, target, source };
-        let has_rules = request.asked.site != Site::Path && negotiated.format.is_none();
+        let has_rules = !matches!(request.asked.site, Site::Path | Site::Share { .. })
+            && negotiated.format.is_none();
         let end = match request.source.follow(request.target.root, &request.target.names).await {
             Err(missing) if missing.is_no_such_path && has_rules => {
                 return Box::pin(request.by_rules(reply, missing)).await;

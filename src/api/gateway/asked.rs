@@ -19,6 +19,11 @@ pub enum Site {
         /// The gateway's host, with the request's port.
         gateway: String,
     },
+    /// The shared one, below the link of a share.
+    Share {
+        /// The link's path, without a trailing slash.
+        link: String,
+    },
     /// That of a DNSLink name.
     DnsLink {
         /// The request's host, with its port.

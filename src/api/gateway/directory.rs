@@ -80,6 +80,7 @@ fn crumbs(site: &Site, content_path: &[u8]) -> (String, bool) {
     let of_root = escape::path(format!("/{namespace}/{root}").as_bytes());
     let (mut url, slash) = match site {
         Site::Path => (of_root, ""),
+        Site::Share { link } => (link.clone(), "/"),
         Site::Subdomain { gateway } => (format!("//{gateway}{of_root}"), ""),
         Site::DnsLink { host } => (format!("//{host}"), "/"),
     };
@@ -110,6 +111,8 @@ impl Listing {
             let by_cid = format!("/ipfs/{cid}?filename={}", escape::parameter(escape::parameter(&entry.name).as_bytes()));
             let target = match &self.site {
                 Site::Path => format!("href=\"{by_cid}\""),
+                // The CID alone leads nowhere.
+                Site::Share { .. } => String::new(),
                 Site::Subdomain { gateway } => format!("href=\"//{}{by_cid}\"", html(gateway)),
                 // This origin serves no other root.
                 Site::DnsLink { .. } => {

@@ -459,6 +459,7 @@ impl Importer {
         let _ = self.events.blocking_send(AddEvent::Imported { root: cid("root"), files, bytes });
         Ok(Added {
             root: cid("root"),
+            private: false,
             files,
             directories: 0,
             symlinks: 0,

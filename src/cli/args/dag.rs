@@ -7,7 +7,9 @@ use clap::{Args, Subcommand};
 use ipfs_kit_core::id::Cid;
 
 use super::files::AckArg;
-use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration, replicas_or_zero};
+use super::values::{
+    MetadataArgs, PlaceArgs, PrivateArg, Replicas, RootArg, duration, replicas_or_zero,
+};
 
 /// `dag …`
 #[derive(Debug, Subcommand)]
@@ -152,4 +154,7 @@ pub struct DagImportArgs {
     /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
+    /// Who may read it
+    #[command(flatten)]
+    pub privacy: PrivateArg,
 }

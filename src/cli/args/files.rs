@@ -8,7 +8,8 @@ use ipfs_kit_config::ImportProfile;
 use ipfs_kit_core::ops::Ack;
 
 use super::values::{
-    MetadataArgs, PlaceArgs, Replicas, chunker, duration, profile, replicas_or_zero, size,
+    MetadataArgs, PlaceArgs, PrivateArg, Replicas, chunker, duration, profile, replicas_or_zero,
+    size,
 };
 
 /// Arguments of `add`.
@@ -71,6 +72,9 @@ pub struct AddArgs {
     /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
+    /// Who may read it
+    #[command(flatten)]
+    pub privacy: PrivateArg,
 }
 
 /// When `add` returns.

@@ -6,8 +6,8 @@ use clap::Command;
 pub(super) const GROUPS: [(&str, &str); 8] = [
     ("Run a node", "init up stop config demo import"),
     ("Add and read content", "add get cat ls files pin index task"),
-    ("Publish", "publish site name key deny"),
-    ("Manage the cluster", "context node role cluster remote user api whoami"),
+    ("Publish", "publish site share name key deny"),
+    ("Manage the cluster", "context node role cluster remote user private api whoami"),
     ("Monitor", "status top dashboard doctor alerts events audit actors"),
     ("IPFS network", "id swarm routing bitswap pubsub"),
     ("Blocks and storage", "dag block refs store cache"),

@@ -97,6 +97,12 @@ pub enum FilesCommand {
     },
     /// List the latest roots, and whether each is still retained
     History,
+    /// Make all your files private, or with false, readable by anybody who knows their CIDs
+    Private {
+        /// true or false
+        #[arg(action = clap::ArgAction::Set, default_value = "true")]
+        private: bool,
+    },
     /// Replace lost files with their newest remote copy, or with an empty directory. Asks for confirmation
     Reset {
         /// Also discard the files that can still be read

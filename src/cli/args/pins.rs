@@ -8,7 +8,8 @@ use ipfs_kit_core::ops::PinStatusKind;
 
 use super::follows::{FollowArgs, UnfollowArgs};
 use super::values::{
-    MetadataArgs, PlaceArgs, Replicas, RootArg, duration, peer, remote_name, replicas_or_zero,
+    MetadataArgs, PlaceArgs, PrivateArg, Replicas, RootArg, duration, peer, remote_name,
+    replicas_or_zero,
 };
 
 /// `pin …`
@@ -68,6 +69,7 @@ pub enum PinCommand {
 
 /// Arguments of `pin add`.
 #[derive(Clone, Debug, Args)]
+#[command(mut_arg("private", |it| it.conflicts_with("follow")))]
 pub struct PinAddArgs {
     /// CID to pin, or /ipns/NAME/PATH to pin what it points to now
     pub cid: RootArg,
@@ -95,6 +97,9 @@ pub struct PinAddArgs {
     /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
+    /// Who may read it
+    #[command(flatten)]
+    pub privacy: PrivateArg,
     /// Wait for replication
     #[command(flatten)]
     pub wait: WaitArgs,

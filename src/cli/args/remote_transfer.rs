@@ -7,7 +7,9 @@ use ipfs_kit_config::ImportProfile;
 use ipfs_kit_remote::credentials::S3_OPTIONS;
 
 use super::files::AckArg;
-use super::values::{MetadataArgs, PlaceArgs, Replicas, duration, profile, replicas_or_zero};
+use super::values::{
+    MetadataArgs, PlaceArgs, PrivateArg, Replicas, duration, profile, replicas_or_zero,
+};
 
 /// How a command reaches a bucket itself, rather than through the node.
 #[derive(Clone, Debug, Default, Args)]
@@ -66,6 +68,9 @@ pub struct RemoteImportArgs {
     /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
+    /// Who may read it
+    #[command(flatten)]
+    pub privacy: PrivateArg,
 }
 
 /// Arguments of `remote export`.

@@ -118,6 +118,14 @@ pub fn key_value(text: &str) -> Result<(String, String), String> {
     }
 }
 
+/// Whether new content is private.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct PrivateArg {
+    /// Let only you and administrators read it [default: as ipfs-kit private default shows]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub private: Option<bool>,
+}
+
 /// What a claim says about its content.
 #[derive(Clone, Debug, Args)]
 pub struct MetadataArgs {

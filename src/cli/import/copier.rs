@@ -75,6 +75,7 @@ fn source_error(unsent: Unsent<CliError>) -> CliError {
 /// The options and the header of a CAR that pins `roots`, which all have the same name.
 fn car_start(roots: &[Pin]) -> Result<(CarOptions, Vec<u8>), CliError> {
     let options = CarOptions {
+        private: None,
         pin_roots: !roots.is_empty(),
         name: roots.first().map(|pin| pin.name.clone()).unwrap_or_default(),
         replicas_min: None,

@@ -31,11 +31,12 @@ pub(super) static FIELDS: &[Column] = &[
 ];
 
 fn status(row: &Value) -> String {
-    match (row["unavailable"] == true, row["status"] == "failed") {
+    let status = match (row["unavailable"] == true, row["status"] == "failed") {
         (true, true) => "failed, unavailable".to_owned(),
         (true, false) => "unavailable".to_owned(),
         (false, _) => remotes::status(row),
-    }
+    };
+    if row["private"] == true { status + ", private" } else { status }
 }
 
 /// `2 of 2-3`: live copies, then what was asked for.

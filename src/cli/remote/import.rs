@@ -95,6 +95,7 @@ async fn options(
 ) -> Result<AddOptions, CliError> {
     let default_name = location.path.filename().unwrap_or(&location.bucket);
     Ok(AddOptions {
+        private: args.privacy.private,
         name: args.name.clone().unwrap_or_else(|| default_name.to_owned()),
         profile: args.profile.map(|profile| profile.as_str().to_owned()),
         replicas_min: args.replicas.map(|replicas| replicas.min),

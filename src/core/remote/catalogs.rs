@@ -143,6 +143,11 @@ impl Catalogs {
             RemoteOp::Remove(prefix) if !self.with_prefix(prefix)?.copies().is_empty() => {
                 Err(conflict("the remote got another copy meanwhile"))
             }
+            RemoteOp::Archive(prefix, root)
+                if !self.with_prefix(prefix)?.remote.kind.may_hold(root) =>
+            {
+                Err(conflict("private content can be archived only on an S3 remote"))
+            }
             RemoteOp::Archive(prefix, _) if !self.with_prefix(prefix)?.remote.kind.has_packs() => {
                 Err(conflict(
                     "content cannot be archived on a pinning service, because it cannot be read back",

@@ -182,7 +182,8 @@ impl ClusterState {
             "" => format!("a claim of {owner} was {action}"),
             name => format!("the claim {name:?} of {owner} was {action}"),
         };
-        let event = Event { cid: Some(cid.clone()), ..Event::new(EventKind::Pin, action, message) };
+        let event =
+            Event { cid: Some(cid.public()), ..Event::new(EventKind::Pin, action, message) };
         self.emit(event, only_owner(owner));
     }
 
@@ -211,7 +212,7 @@ impl ClusterState {
             None => ("released", format!("the replica on {who} was released")),
         };
         let event = Event::new(EventKind::Pin, action, message);
-        self.emit(Event { node: Some(node), cid: Some(cid.clone()), ..event }, owners);
+        self.emit(Event { node: Some(node), cid: Some(cid.public()), ..event }, owners);
     }
 
     /// The tasks whose state the current entry has changed.

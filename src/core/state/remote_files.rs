@@ -90,7 +90,9 @@ impl ClusterState {
     }
 
     fn is_covered(&self, remote: &Remote, namespace: &str) -> bool {
-        covers(self.records(), remote) && self.records().get(TableId::FILES, namespace).is_some()
+        covers(self.records(), remote)
+            && self.records().get(TableId::FILES, namespace).is_some()
+            && self.current_marker(namespace).is_none_or(|it| remote.kind.may_hold(&it.root))
     }
 
     /// Whether a namespace is gone, or is not covered and has a replica. The copy of a lost one is all that is left.
@@ -122,6 +124,9 @@ impl ClusterState {
             self.remotes.with_prefix(&remote.prefix).ok().filter(|it| !it.needs_reconcile());
         let Some(catalog) = catalog else { return Vec::new() };
         let next = |current: Marker| {
+            if !remote.kind.may_hold(&current.root) {
+                return None;
+            }
             let progress = Progress::read(self.records(), &remote.prefix, &current.namespace);
             let is_behind = progress.markers().next() != Some(&current);
             match progress.pending {
@@ -148,7 +153,8 @@ impl ClusterState {
         let is_stored = |it: Marker| {
             Progress::read(self.records(), &remote.prefix, &it.namespace).stored == Some(it)
         };
-        !covers(self.records(), remote) || self.current_markers().all(is_stored)
+        !covers(self.records(), remote)
+            || self.current_markers().filter(|it| remote.kind.may_hold(&it.root)).all(is_stored)
     }
 
     /// A step that is no longer due changes nothing.

@@ -129,7 +129,9 @@ impl Listed {
             }
             Some(Claimed::Often(claims)) => claims.clone(),
         };
-        claims.retain(|claim| index::depth(&claim.metadata).is_some());
+        // Segments are public content.
+        claims
+            .retain(|claim| index::depth(&claim.metadata).is_some() && !pin.spec.cid.is_private());
         (pin, claims)
     }
 }
@@ -256,6 +258,7 @@ impl ClusterState {
             *at_s = old.and_then(|old| before.reported_s(old, node)).unwrap_or(now_s);
         }
         let is_listed = new.is_some_and(|pin| match self.claims.roots.get(&slot) {
+            _ if root.is_private() => false,
             Some(Claimed::Often(claims)) => {
                 claims.iter().any(|claim| index::depth(&claim.metadata).is_some())
             }

@@ -40,7 +40,7 @@ pub(crate) fn plan(ctx: &Context, options: &AddOptions) -> Result<ImportPlan, Fa
     };
     let (hash_threads, reports_entries) = (ctx.hash_threads, options.entries);
     let keep_until_ms = grace_ends_ms(ctx).filter(|_| options.pin == Some(false));
-    Ok(ImportPlan { params, hash_threads, blocks, keep_until_ms, reports_entries })
+    Ok(ImportPlan { params, hash_threads, blocks, keep_until_ms, reports_entries, audience: None })
 }
 
 pub fn cid_version(number: Option<u8>) -> Result<Option<Version>, Failure> {

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::here::{Advance, advance};
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
-use ipfs_kit_actors::content::ipfs::{FindError, stored};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, Stored};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_content::cid::{self, Codec, verifiable};
 use ipfs_kit_content::import::EntryKind;
@@ -22,7 +22,6 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::ContentInfo;
 use ipfs_kit_core::pin::ContentKind;
-use ipfs_kit_store::blocks::BlockStore;
 use tokio::time::Instant;
 
 use crate::content::{kind_of, target_of};
@@ -55,7 +54,7 @@ pub(crate) struct Listing {
 /// Looks at root blocks, and what it may still cost.
 struct Look {
     blocks: Blocks,
-    here: BlockStore,
+    here: Stored,
     executor: Arc<dyn Executor>,
     /// Whether it looks at nothing at all.
     names_only: bool,
@@ -75,7 +74,7 @@ impl Listing {
     pub(super) fn new(
         resolved: &Resolved,
         blocks: Blocks,
-        here: BlockStore,
+        here: Stored,
         executor: Arc<dyn Executor>,
     ) -> Self {
         let is_directory = resolved.kind == EntryKind::Directory;
@@ -159,12 +158,12 @@ impl Listing {
 /// Takes entries until there are `max`; gives the blocks that are lacking for more.
 fn gather(
     cursor: &mut DirectoryCursor,
-    here: &BlockStore,
+    here: &Stored,
     max: usize,
     entries: &mut Vec<DirectoryEntry>,
 ) -> Result<Vec<cid::Cid>, Error> {
     while entries.len() < max {
-        match advance(cursor, |cid| stored(here, cid))? {
+        match advance(cursor, |cid| here.get(cid))? {
             Advance::Item(entry) => entries.push(entry),
             Advance::Done => break,
             Advance::Lacks(cids) => return Ok(cids),

@@ -12,8 +12,9 @@ use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{Attributes, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::ipfs::FindError;
+use ipfs_kit_actors::content::ipfs::read::Stored;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, Fetcher};
-use ipfs_kit_actors::content::ipfs::{FindError, stored};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_content::cid::{self, Cid, Codec};
 use ipfs_kit_content::import::EntryKind;
@@ -23,7 +24,6 @@ use ipfs_kit_content::read::{
     Step,
 };
 use ipfs_kit_core::limits;
-use ipfs_kit_store::blocks::BlockStore;
 
 use crate::content::read_failure;
 
@@ -50,7 +50,7 @@ impl Walking {
     pub(super) fn new(
         root: Resolved,
         extent: Extent,
-        here: BlockStore,
+        here: Stored,
         blocks: Blocks,
         executor: Arc<dyn Executor>,
     ) -> Self {
@@ -155,7 +155,7 @@ struct Walk {
 
 /// The blocks that a walk can have without waiting.
 struct Supply {
-    here: BlockStore,
+    here: Stored,
     ahead: Lookahead,
     /// One that `ahead` has given out already.
     last: Option<(Cid, Bytes)>,
@@ -165,7 +165,7 @@ impl Supply {
     fn block(&mut self, cid: Cid) -> Result<Option<Bytes>, FindError> {
         let last = self.last.take().filter(|it| it.0 == cid).map(|it| it.1);
         match last.or_else(|| self.ahead.take(cid)) {
-            None => Ok(stored(&self.here, cid)?.inspect(|block| self.ahead.pass(cid, block))),
+            None => Ok(self.here.get(cid)?.inspect(|block| self.ahead.pass(cid, block))),
             block => Ok(block),
         }
     }
@@ -202,7 +202,7 @@ impl OpenDirectory {
 }
 
 impl Walk {
-    fn new(root: Resolved, extent: Extent, here: BlockStore) -> Self {
+    fn new(root: Resolved, extent: Extent, here: Stored) -> Self {
         let supply = Supply { here, ahead: Lookahead::new(root.cid, extent), last: None };
         Self { supply, root: Some(root), open: Vec::new(), skips_raw: extent == Extent::EntryNodes }
     }

@@ -5,16 +5,16 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, FileReader};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, FileReader, Stored};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::read::{BlockRange, Cursor, FileCursor, Resolved, Resolver, Step};
-use ipfs_kit_store::blocks::{BlockStore, CHUNK_BYTES};
+use ipfs_kit_store::blocks::CHUNK_BYTES;
 
 /// Small enough to stay in the CPU's cache until it is sent.
 const PIECE_BYTES: usize = 16 * CHUNK_BYTES;
 
-fn whole(store: &BlockStore, cid: Cid) -> Option<Bytes> {
+fn whole(store: &Stored, cid: Cid) -> Option<Bytes> {
     store.get_cached(cid, 0..usize::MAX)
 }
 
@@ -27,7 +27,7 @@ fn count(blocks: &Blocks, len_bytes: u64) {
 
 /// What the names below a root lead to, with the last block on the way.
 pub(crate) fn follow_cached(
-    store: &BlockStore,
+    store: &Stored,
     blocks: &Blocks,
     root: Cid,
     names: &str,
@@ -51,7 +51,7 @@ pub(crate) fn follow_cached(
 
 /// A range of a file.
 pub(crate) struct FileBytes {
-    store: BlockStore,
+    store: Stored,
     blocks: Blocks,
     file: Cid,
     cursor: FileCursor,
@@ -66,7 +66,7 @@ pub(crate) struct FileBytes {
 
 impl FileBytes {
     pub(super) fn new(
-        store: BlockStore,
+        store: Stored,
         blocks: Blocks,
         file: Cid,
         range: Range<u64>,
@@ -104,7 +104,7 @@ impl FileBytes {
                 Step::Need(cids) => *cids.first()?,
                 step => return Some(step),
             };
-            match self.cursor.take_leaf_if(|cid, len| self.store.size(cid) == Some(len)) {
+            match self.cursor.take_leaf_if(|cid, len| self.store.size(*cid) == Some(len)) {
                 Some(leaf) => self.leaf = leaf,
                 None => {
                     let known = self.known.as_ref().filter(|(known, _)| *known == cid);

@@ -90,7 +90,7 @@ pub(crate) async fn read_shard(
     let (mut segments, version) = (Vec::new(), head.version);
     if let Some(folder) = &head.manifest {
         let path = format!("{folder}/{}", Manifest::NAME);
-        let (_, manifest) = read_small(ctx, &path, Manifest::BYTES_MAX).await?;
+        let (_, manifest) = read_small(ctx, &path, Manifest::BYTES_MAX, ctx.local_caller()).await?;
         for File { name, size_bytes, .. } in
             Manifest::parse(&manifest).map_err(index_failure)?.files
         {
@@ -98,7 +98,9 @@ pub(crate) async fn read_shard(
                 segments.push(same.clone());
                 continue;
             }
-            let (_, bytes) = read_small(ctx, &format!("{folder}/{name}"), size_bytes).await?;
+            let (_, bytes) =
+                read_small(ctx, &format!("{folder}/{name}"), size_bytes, ctx.local_caller())
+                    .await?;
             let resident = ctx.shards.resident.clone();
             segments.push(index_work(ctx, move || Segment::open(name, bytes, &resident)).await?);
         }

@@ -13,11 +13,11 @@ use ipfs_kit_core::task::messages::Work;
 
 use crate::adding::options::plan;
 use crate::adding::{import_failure, keep_imported};
-use crate::jobs::{claimed, job_caller};
+use crate::jobs::{caller_of, claimed, job_caller};
 use crate::quotas::upload_store;
 use crate::refusals::stopping;
 use crate::small_files::unwatched;
-use crate::{Context, failure};
+use crate::{Caller, Context, failure};
 
 /// Links by path, in any order.
 pub(crate) type Entries = Vec<(String, Link)>;
@@ -26,6 +26,14 @@ pub(crate) type Entries = Vec<(String, Link)>;
 pub(crate) struct Directory {
     pub tree: ImportedTree,
     pub blocks: Vec<Block>,
+    /// Who pins it. It is private if anything in it is.
+    pub caller: Caller,
+}
+
+impl Directory {
+    pub fn root(&self) -> Cid {
+        Cid::from(&self.tree.cid).for_audience(self.caller.audience())
+    }
 }
 
 /// The names include the task, so that equal outputs of many tasks do not add claims to one root.
@@ -54,27 +62,30 @@ pub(crate) async fn link(
     mut entries: Entries,
 ) -> Result<Directory, Failure> {
     let params = plan(ctx, &batch_claim(of))?.params;
+    let caller = match entries.iter().any(|(_, (cid, _))| cid.is_private()) {
+        true => caller_of(ctx, &of.spec, true),
+        false => job_caller(ctx, of),
+    };
     let build = move || {
         entries.sort_by(|(one, _), (next, _)| one.split('/').cmp(next.split('/')));
-        let links = entries.iter().map(|(path, (cid, size))| (&path[..], cid.to_cid(), *size));
+        let links =
+            entries.iter().map(|(path, (cid, size))| (&path[..], cid.public().to_cid(), *size));
         link_tree(params, links)
     };
     let built = work(&*ctx.executor, WorkLane::Bulk, build).await.map_err(|_| stopping())?;
     let (tree, blocks) = built.map_err(|error| failure(Code::InvalidTree, error.to_string()))?;
-    Ok(Directory { tree, blocks })
+    Ok(Directory { tree, blocks, caller })
 }
 
 /// Returns once the directory has its replicas, whose holders fetch what it links to from wherever that is.
 pub(crate) async fn pin_directory(
     ctx: &Context,
-    of: &Work,
-    Directory { tree, blocks }: Directory,
+    Directory { tree, blocks, caller }: Directory,
     claim: AddOptions,
 ) -> Result<Cid, Failure> {
-    let caller = job_caller(ctx, of);
     let flight = ctx.flights.begin(upload_store(ctx, caller));
     let store = flight.blocks();
-    let write = move || store_tree(&tree, blocks, &store);
+    let write = move || store_tree(&tree, blocks, caller.audience(), &store);
     let stored = work(&*ctx.executor, WorkLane::Bulk, write).await.map_err(|_| stopping())?;
     let imported = stored.map_err(|error| import_failure(&error))?;
     let keep = |events| async move {
@@ -84,5 +95,5 @@ pub(crate) async fn pin_directory(
 }
 
 pub(crate) async fn pin_batch(ctx: &Context, of: &Work, entries: Entries) -> Result<Cid, Failure> {
-    pin_directory(ctx, of, link(ctx, of, entries).await?, batch_claim(of)).await
+    pin_directory(ctx, link(ctx, of, entries).await?, batch_claim(of)).await
 }

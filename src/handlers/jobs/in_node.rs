@@ -16,11 +16,11 @@ use crate::cars::export_car;
 use crate::content::content_stat;
 use crate::here::protect_root;
 use crate::jobs::inputs::{OwnInput, inputs};
-use crate::jobs::{Output, classed, stopped};
+use crate::jobs::{Output, classed, job_caller, stopped};
 use crate::paths::split_path;
 use crate::pins::pin_wait;
 use crate::small_files::OneFile;
-use crate::{Context, failure};
+use crate::{Caller, Context, failure};
 
 /// Runs `pin`, `unpin`, `retrieve` or `analyze dag` on each input.
 pub(crate) async fn run_in_node(
@@ -29,18 +29,18 @@ pub(crate) async fn run_in_node(
     own: Option<OwnInput>,
 ) -> Result<Output, JobFailure> {
     let kind = job.work.spec.step(job.work.lease.item.number).kind;
-    let mut shapes = String::new();
+    let (mut shapes, caller) = (String::new(), job_caller(ctx, &job.work));
     for (name, path) in inputs(ctx, job, own.as_ref()).await? {
-        let cid = cid_at(ctx, path).await.map_err(classed)?;
+        let cid = cid_at(ctx, path, caller).await.map_err(classed)?;
         if !job.control.may_run() {
             return Err(stopped());
         }
         let done = match kind {
             Kind::Pin => pin_input(ctx, cid, &job.work.spec).await,
             Kind::Unpin => unpin_input(ctx, cid, job).await,
-            Kind::Retrieve => export_car(ctx, cid, ctx.local_caller()).await.map_ok(drop).try_collect().await,
-            _ => ctx.ask::<ops::DagStat>(CidRequest { cid }).await.map(|dag| {
-                let (cid, blocks, bytes) = (dag.cid, dag.blocks, dag.size_bytes);
+            Kind::Retrieve => export_car(ctx, cid, caller).await.map_ok(drop).try_collect().await,
+            _ => ctx.ask_for::<ops::DagStat>(CidRequest { cid }, caller).await.map(|dag| {
+                let (cid, blocks, bytes) = (dag.cid.public(), dag.blocks, dag.size_bytes);
                 let line = serde_json::json!({ "path": name, "cid": cid, "blocks": blocks, "block_bytes": bytes });
                 shapes += &format!("{line}\n");
             }),
@@ -51,13 +51,17 @@ pub(crate) async fn run_in_node(
     Ok(if file.bytes.is_empty() { None } else { Some(Box::new(file)) })
 }
 
-async fn cid_at(ctx: &Context, path: String) -> Result<Cid, Failure> {
-    if let (root, "") = split_path(&path)? {
-        return Ok(root);
+/// It is an internal CID if the path begins with one of the job's own audience.
+async fn cid_at(ctx: &Context, path: String, caller: Caller) -> Result<Cid, Failure> {
+    let (root, rest) = split_path(&path)?;
+    let audience = root.audience().filter(|it| Some(*it) == caller.audience());
+    if rest.is_empty() {
+        return Ok(root.for_audience(audience));
     }
-    let found =
-        content_stat(ctx, PathRequest { path: path.clone() }, ctx.local_caller()).await?.cid;
-    found.ok_or_else(|| failure(Code::Content, format!("{path} has no valid CID")))
+    let found = content_stat(ctx, PathRequest { path: path.clone() }, caller).await?.cid;
+    found
+        .map(|cid| cid.for_audience(audience))
+        .ok_or_else(|| failure(Code::Content, format!("{path} has no valid CID")))
 }
 
 async fn pin_input(ctx: &Context, cid: Cid, spec: &TaskSpec) -> Result<(), Failure> {

@@ -15,11 +15,11 @@ use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_core::task::messages::TaskResult;
 use ipfs_kit_core::task::spec::{Input, Kind, Source};
 
-use crate::Context;
 use crate::content::walk::single_block_file;
 use crate::content::{open_file, walk_tree};
-use crate::jobs::{classed, stopped};
+use crate::jobs::{classed, job_caller, stopped};
 use crate::small_files::cached_list;
+use crate::{Caller, Context};
 
 /// What an entry counts as beside its bytes, so that a DAG of empty folders has an end too.
 const ENTRY_BYTES: u64 = 4096;
@@ -76,6 +76,7 @@ fn is_executable(attributes: Attributes) -> bool {
 /// A folder that is being filled.
 struct Filling<'a> {
     ctx: &'a Context,
+    caller: Caller,
     folder: Arc<dyn JobFolder>,
     room_bytes: u64,
 }
@@ -95,7 +96,8 @@ pub(crate) async fn inputs(
             inputs = vec![Input { name: String::new(), source: Source::Task(item.task) }];
         }
         Some(fan_out) if own.is_none() => {
-            let list = cached_list(ctx, &fan_out.list).await.map_err(classed)?;
+            let list =
+                cached_list(ctx, &fan_out.list, job_caller(ctx, work)).await.map_err(classed)?;
             let own =
                 list.get(item.number as usize).and_then(|text| Input::parse(inputs.len(), text));
             let missing =
@@ -159,7 +161,12 @@ pub(crate) async fn fill_folder(
         file.iter().try_for_each(|file| file.put(&*folder))?;
         Ok(folder)
     };
-    let mut filling = Filling { ctx, folder: on_disk(ctx, open).await?, room_bytes };
+    let mut filling = Filling {
+        ctx,
+        caller: job_caller(ctx, &job.work),
+        folder: on_disk(ctx, open).await?,
+        room_bytes,
+    };
     for (name, path) in inputs {
         filling.add(&name, &path).boxed().await?;
     }
@@ -177,8 +184,7 @@ async fn on_disk<T: Send + 'static>(
 impl Filling<'_> {
     async fn add(&mut self, name: &str, content: &str) -> Result<(), JobFailure> {
         let top = path_of(name)?;
-        let mut walk =
-            walk_tree(self.ctx, content, self.ctx.local_caller()).await.map_err(classed)?;
+        let mut walk = walk_tree(self.ctx, content, self.caller).await.map_err(classed)?;
         while let Some(walked) = walk.try_next().await.map_err(classed)? {
             match walked {
                 Walked::Entry(entry) => self.write([&top[..], &entry.path].concat(), entry).await?,
@@ -200,13 +206,9 @@ impl Filling<'_> {
             WalkKind::Symlink { target } => return put(InputPart::Symlink(target)).await,
             WalkKind::File { bytes: Some(bytes), .. } => put(InputPart::File(bytes)).await?,
             WalkKind::File { bytes: None, .. } => {
-                let file = open_file(
-                    self.ctx,
-                    &entry.cid.to_string(),
-                    ByteRange::default(),
-                    self.ctx.local_caller(),
-                )
-                .await;
+                let file =
+                    open_file(self.ctx, &entry.cid.to_string(), ByteRange::default(), self.caller)
+                        .await;
                 let mut parts = file.map_err(classed)?.bytes;
                 put(InputPart::File(Bytes::new())).await?;
                 while let Some(part) = parts.try_next().await.map_err(classed)? {

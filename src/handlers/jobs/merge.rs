@@ -23,7 +23,7 @@ use ipfs_kit_core::task::messages::{Ending, Progress, Work};
 use crate::jobs::directories::{
     Directory, Entries, batch_claim, link, numbered, pin_batch, pin_directory,
 };
-use crate::jobs::{claimed, result_claim, unless_given_up};
+use crate::jobs::{claimed, job_caller, result_claim, unless_given_up};
 use crate::refusals::stopping;
 use crate::small_files::load_list;
 use crate::{Context, failure};
@@ -70,12 +70,12 @@ pub(crate) async fn build_directory(
     outputs: &[ItemOutput],
 ) -> Result<Progress, Failure> {
     let directory = link(ctx, of, results_by_path(ctx, of, outputs).await?).await?;
-    let root = Cid::from(&directory.tree.cid);
+    let root = directory.root();
     if !uses_one_pin(of, outputs) {
         return Ok(stored(Some(root), pin_own_blocks(ctx, of, directory).await?));
     }
     let results =
-        async { pin_directory(ctx, of, directory, result_claim(ctx, of, &root).await?).await };
+        async { pin_directory(ctx, directory, result_claim(ctx, of, &root).await?).await };
     let (result, log) = try_join(results, pin_logs(ctx, of, outputs)).await?;
     Ok(Progress::Ended(Box::new(Ending { result: Some(result), log, ..Ending::default() })))
 }
@@ -87,7 +87,8 @@ async fn results_by_path(
 ) -> Result<Entries, Failure> {
     let mut paths = Vec::new();
     if let Some(fan_out) = &of.spec.fan_out {
-        let list = load_list(ctx, &fan_out.list, limits::TASK_LIST_BYTES_MAX).await?;
+        let list =
+            load_list(ctx, &fan_out.list, limits::TASK_LIST_BYTES_MAX, job_caller(ctx, of)).await?;
         let naming = work(&*ctx.executor, WorkLane::Bulk, move || result_paths(&list));
         paths = naming.await.map_err(|_| stopping())?.unwrap_or_default();
     }
@@ -108,19 +109,20 @@ async fn pin_logs(
     if logs.is_empty() {
         return Ok(None);
     }
-    pin_directory(ctx, of, link(ctx, of, logs).await?, claimed(of, "log")).await.map(Some)
+    pin_directory(ctx, link(ctx, of, logs).await?, claimed(of, "log")).await.map(Some)
 }
 
 /// Pins a directory without what it links to, through raw links to its blocks.
 async fn pin_own_blocks(ctx: &Context, of: &Work, directory: Directory) -> Result<Cid, Failure> {
     let raw = directory.blocks.iter().enumerate().map(|(at, block)| {
         let cid = Cid::from(direct::scope(&block.cid.into(), true));
+        let cid = cid.for_audience(directory.caller.audience());
         (format!("{}-{at:06}.block", of.lease.item.task), (cid, block.data.len() as u64))
     });
     let entries = raw.collect();
     let mut outer = link(ctx, of, entries).await?;
     outer.blocks.splice(..0, directory.blocks);
-    pin_directory(ctx, of, outer, batch_claim(of)).await
+    pin_directory(ctx, outer, batch_claim(of)).await
 }
 
 fn stored(result: Option<Cid>, pin: Cid) -> Progress {

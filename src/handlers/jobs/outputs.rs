@@ -96,14 +96,15 @@ async fn import_each(
     sources: Vec<Box<dyn ImportSource>>,
 ) -> Result<Vec<Imported>, JobFailure> {
     let mut plan = plan(ctx, &claimed(&batch.work, "result")).map_err(classed)?;
-    plan.blocks = ImportedBlocks::Unsynced;
+    let caller = job_caller(ctx, &batch.work);
+    (plan.blocks, plan.audience) = (ImportedBlocks::Unsynced, caller.audience());
     if batch.items.len() > 1 {
         // Short items have small outputs, which are hashed sooner than a thread starts.
         plan.hash_threads = 0;
     }
     // The imports are cancelled when the receiver is dropped.
     let (events, _receiver) = mpsc::channel(1);
-    let (blocks, guards) = (upload_store(ctx, job_caller(ctx, &batch.work)), ctx.guards.clone());
+    let (blocks, guards) = (upload_store(ctx, caller), ctx.guards.clone());
     let import = move |source| {
         let imported = import_blocking(source, &plan, &blocks, &events);
         let imported = imported.map_err(|error| classed(import_failure(&error)))?;

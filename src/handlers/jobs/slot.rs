@@ -16,7 +16,7 @@ use crate::content::{blocks_of, read_failure};
 use crate::jobs::in_node::run_in_node;
 use crate::jobs::inputs::{OwnInput, fill_folder, users};
 use crate::jobs::outputs::{Finished, import_result};
-use crate::jobs::{Output, classed, launch, runs_in_child, stage, stopped};
+use crate::jobs::{Output, classed, job_caller, launch, runs_in_child, stage, stopped};
 use crate::small_files::cached_list;
 
 /// Items whose root blocks are requested together.
@@ -84,7 +84,8 @@ impl<'a> Slot<'a> {
     }
 
     async fn input(&mut self) -> Result<OwnInput, JobFailure> {
-        let lines = cached_list(self.ctx, self.manifest).await.map_err(classed)?;
+        let caller = job_caller(self.ctx, &self.batch.work);
+        let lines = cached_list(self.ctx, self.manifest, caller).await.map_err(classed)?;
         let mut inputs = self.rest.iter().take(READ_AHEAD).map(|(lease, _)| {
             let (cid, name) = lines.get(lease.item.number as usize)?.split_once(' ')?;
             Some((cid.parse::<Cid>().ok()?, name))
@@ -99,11 +100,7 @@ impl<'a> Slot<'a> {
             }
             let roots = self.batch.work.spec.fan_out.as_ref().map(|fan_out| &fan_out.roots[..]);
             let above = if let Some([only]) = roots { only } else { &cid };
-            let found = blocks_of(self.ctx, above.clone(), self.ctx.local_caller())
-                .boxed()
-                .await
-                .find(wanted)
-                .await;
+            let found = blocks_of(self.ctx, above.clone(), caller).boxed().await.find(wanted).await;
             self.blocks =
                 found.map_err(|error| classed(read_failure(&error)))?.into_iter().collect();
         }

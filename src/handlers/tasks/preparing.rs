@@ -24,9 +24,10 @@ use ipfs_kit_core::task::spec::{FanOut, Input, Step, TaskSpec};
 use crate::content::walk_names;
 use crate::jobs::runs_in_child;
 use crate::paths::{immutable_path, split_path};
+use crate::private::{is_default, locate, writable, writing};
 use crate::refusals::stopping;
 use crate::small_files::{OneFile, store};
-use crate::{Caller, Context, failure};
+use crate::{Caller, Context, Privacy, failure};
 
 /// Entries that one pattern is tried on: a small DAG can name folders without end.
 const ENTRIES_MAX: u32 = 10_000_000;
@@ -47,6 +48,8 @@ struct Lists {
     manifest: Option<Bytes>,
     /// Symbolic links that its patterns match.
     skipped_symlinks: u64,
+    /// Whether they name private content.
+    is_private: bool,
 }
 
 impl Lists {
@@ -68,7 +71,8 @@ fn encode(texts: Vec<String>, bytes_max: usize) -> Result<Bytes, Failure> {
 
 impl Handles<ops::TaskRun, Caller> for Context {
     async fn handle(&self, mut spec: TaskSpec, caller: Caller) -> Result<TaskSubmitted, Failure> {
-        let Lists { mut files, manifest, skipped_symlinks } = prepare(self, &mut spec).await?;
+        let Lists { mut files, manifest, skipped_symlinks, is_private } =
+            prepare(self, &mut spec, caller).await?;
         // Nothing is stored for a task that is refused.
         if !files.is_empty()
             && self.ask_for::<ops::TaskForecast>(spec.clone(), caller).await?.batched
@@ -85,6 +89,8 @@ impl Handles<ops::TaskRun, Caller> for Context {
             Some(_) if self.level().has(Feature::Delegation) => caller.anew(),
             _ => self.local_caller(),
         };
+        let is_private = is_private || is_default(self, caller) && writable(self, caller).is_ok();
+        let owner = writing(self, owner, Some(is_private && !files.is_empty())).await?;
         let store = |(field, bytes)| {
             let options = AddOptions {
                 name: shared_claim_name("list", life_ms, replicas_max),
@@ -123,7 +129,7 @@ impl Handles<ops::TaskCheck, Caller> for Context {
                     .hint("correct the arguments; every job would fail with them")
             })?;
         }
-        let symlinks = prepare(self, &mut spec).await?.skipped_symlinks;
+        let symlinks = prepare(self, &mut spec, caller).await?.skipped_symlinks;
         let mut explanation = self.ask_for::<ops::TaskForecast>(spec, caller).await?;
         if symlinks > 0 {
             explanation.reasons.push(format!("symbolic links that get no item: {symlinks}"));
@@ -133,7 +139,7 @@ impl Handles<ops::TaskCheck, Caller> for Context {
 }
 
 /// Takes what is long out of a task.
-async fn prepare(ctx: &Context, spec: &mut TaskSpec) -> Result<Lists, Failure> {
+async fn prepare(ctx: &Context, spec: &mut TaskSpec, caller: Caller) -> Result<Lists, Failure> {
     let mut lists = Lists::default();
     for (field, step) in
         [(Field::RunArgs, Some(&mut spec.run)), (Field::ReduceArgs, spec.reduce.as_mut())]
@@ -147,7 +153,8 @@ async fn prepare(ctx: &Context, spec: &mut TaskSpec) -> Result<Lists, Failure> {
     }
     let (mut paths, mut path_bytes, mut roots) = (Vec::new(), 0, BTreeSet::new());
     for pattern in mem::take(&mut spec.each) {
-        let (root, skipped) = expand(ctx, &pattern, &mut paths, &mut path_bytes).await?;
+        let (root, skipped) = expand(ctx, &pattern, &mut paths, &mut path_bytes, caller).await?;
+        lists.is_private |= root.is_private();
         roots.insert(root);
         lists.skipped_symlinks += skipped;
     }
@@ -176,12 +183,18 @@ async fn expand(
     pattern: &str,
     paths: &mut Vec<(String, Cid)>,
     path_bytes: &mut usize,
+    caller: Caller,
 ) -> Result<(Cid, u64), Failure> {
     let (base, glob) = split_pattern(pattern)?;
     // Once, so that all items read the same version of a name.
     let base = immutable_path(ctx, base, ctx.local_caller()).await?;
     let base = base.as_ref();
-    let (mut walk, before) = (walk_names(ctx, base).await?, paths.len());
+    let (root, rest) = split_path(base)?;
+    let root = locate(ctx, &root, caller).await?;
+    // The names below a public root go into a public list.
+    let privacy = if root.is_private() { Privacy::Any } else { Privacy::Public };
+    let mut walk = walk_names(ctx, &format!("{root}/{rest}"), Caller { privacy, ..caller }).await?;
+    let before = paths.len();
     let text =
         |path: &[Vec<u8>]| path.iter().map(|part| name::text(part)).collect::<Vec<_>>().join("/");
     let is_match = |below: &str| glob.as_ref().is_none_or(|glob| glob.is_match(below));
@@ -225,7 +238,7 @@ async fn expand(
             .hint("`ls` lists the entries; **/ matches any number of directories"));
     }
     paths[before..].sort_unstable_by(|(one, _), (next, _)| one.split('/').cmp(next.split('/')));
-    Ok((split_path(base)?.0, symlinks))
+    Ok((root, symlinks))
 }
 
 /// The path before the first name with a wildcard, and what files below it have to match.

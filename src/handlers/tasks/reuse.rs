@@ -44,12 +44,16 @@ pub(crate) async fn reusable(
 }
 
 async fn read_manifest(ctx: &Context, cid: &Cid, deadline: Instant) -> Option<Vec<String>> {
-    let reason =
-        match timeout_at(deadline, load_list(ctx, cid, limits::TASK_MANIFEST_BYTES_MAX)).await {
-            Ok(Ok(lines)) => return Some(lines),
-            Ok(Err(failure)) => failure.message,
-            Err(late) => late.to_string(),
-        };
+    let reason = match timeout_at(
+        deadline,
+        load_list(ctx, cid, limits::TASK_MANIFEST_BYTES_MAX, ctx.local_caller()),
+    )
+    .await
+    {
+        Ok(Ok(lines)) => return Some(lines),
+        Ok(Err(failure)) => failure.message,
+        Err(late) => late.to_string(),
+    };
     tracing::info!(%cid, %reason, "cannot read a fan-out's manifest; its items are not reused");
     None
 }

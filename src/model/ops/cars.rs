@@ -133,6 +133,9 @@ pub struct CarOptions {
     /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub source: Source,
+    /// Whether only its owner and administrators may read it. Default: as `private.default` says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private: Option<bool>,
 }
 
 const fn yes() -> bool {

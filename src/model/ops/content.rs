@@ -88,6 +88,9 @@ pub struct AddOptions {
     /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub source: Source,
+    /// Whether only its owner and administrators may read it. Default: as `private.default` says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private: Option<bool>,
 }
 
 /// When an add is acknowledged.
@@ -188,4 +191,7 @@ pub struct Added {
     /// What the claim had before this request replaced its options, and no longer has.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub dropped: Vec<String>,
+    /// Whether only its owner and administrators may read it.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub private: bool,
 }

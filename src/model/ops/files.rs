@@ -35,6 +35,9 @@ pub struct FileStat {
     pub mtime_s: Option<i64>,
     /// Nanoseconds after that second, if there are any.
     pub mtime_ns: Option<u32>,
+    /// Whether only its owner and administrators may read it.
+    #[serde(default, skip_serializing_if = "super::later::is_default")]
+    pub private: bool,
 }
 
 /// Where and how `files.write` writes.

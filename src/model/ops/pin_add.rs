@@ -50,6 +50,10 @@ pub struct PinAddRequest {
     /// A claim that goes in the same step. Only for interfaces within the node.
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     pub replaces: Option<Box<Predecessor>>,
+    /// Whether only its owner and administrators may read it. Default: yes if the caller has the CID pinned only
+    /// privately, and otherwise as `private.default` says.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    pub private: Option<bool>,
 }
 
 /// Where fields stand by position, the receiver takes the implied source.
@@ -75,6 +79,7 @@ impl PinAddRequest {
             direct: false,
             source: Source::Native,
             replaces: None,
+            private: None,
         }
     }
 
@@ -150,6 +155,10 @@ struct Line {
     /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
     #[serde(default)]
     source: Option<Source>,
+    /// Whether only its owner and administrators may read it. Default: yes if the caller has the CID pinned only
+    /// privately, and otherwise as `private.default` says.
+    #[serde(default)]
+    private: Option<bool>,
     /// Read-only fields of a pin listing; accepted and ignored.
     #[serde(default, rename = "status")]
     #[schemars(with = "serde_json::Value")]
@@ -231,6 +240,7 @@ impl TryFrom<Line> for PinAddRequest {
             direct: line.direct,
             source: line.source.or(listed).unwrap_or_default(),
             replaces: None,
+            private: line.private,
         })
     }
 }

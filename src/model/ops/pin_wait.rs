@@ -23,6 +23,9 @@ pub struct PinWaitRequest {
     /// How long to wait for a change, in milliseconds; at most [`PinWaitRequest::WITHIN_MAX_MS`].
     #[serde(default)]
     pub within_ms: u32,
+    /// Whether the private pin is meant, where the CID has a public one too.
+    #[serde(default, skip_serializing_if = "super::later::is_default")]
+    pub private: bool,
 }
 
 impl PinWaitRequest {
@@ -36,6 +39,7 @@ impl PinWaitRequest {
             status: Some(known.status),
             replicas_live: known.replicas_live,
             within_ms: Self::WITHIN_MAX_MS,
+            private: known.private,
         }
     }
 

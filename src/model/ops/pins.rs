@@ -71,6 +71,10 @@ pub struct PinInfo {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "bool")]
     pub unavailable: bool,
+    /// Whether only its owner and administrators may read it. The same CID can have a public pin too.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub private: bool,
 }
 
 /// One owner's request to keep a root pinned.

@@ -22,6 +22,7 @@ use super::overview::{LeaderReadings, Overview};
 use super::pin_local::{LocalPinPage, LocalPinsRequest};
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::pin_sizes::{PinSizeList, SizesRequest};
+use super::private::*;
 use super::pushes::*;
 use super::rebalance::*;
 use super::remotes::*;

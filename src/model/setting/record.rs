@@ -47,6 +47,8 @@ impl TableId {
     pub const SITES: Self = Self(22);
     /// The private keys of sites, by IPNS name. Backups omit them.
     pub const SITE_KEYS: Self = Self(23);
+    /// The audiences that have private content, the defaults for new content, and shares.
+    pub const PRIVATE: Self = Self(30);
 
     /// Whether members other than masters need its rows.
     pub fn is_in_views(self) -> bool {

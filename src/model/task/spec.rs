@@ -283,6 +283,18 @@ impl TaskSpec {
         Some(*blake3::hash(&codec::seal(codec::Kind::Item, &all)).as_bytes())
     }
 
+    /// Whether it reads content by an internal CID, which makes its outputs private.
+    pub fn names_private_content(&self) -> bool {
+        let paths = self.inputs.iter().chain(self.steps().map(|step| &step.program));
+        let lists = self.steps().filter_map(|step| step.args_file.as_ref());
+        let roots = paths.filter_map(|path| match Input::parse(0, path)?.source {
+            Source::Content { root, .. } => Some(root),
+            Source::Task(_) => None,
+        });
+        let lists = lists.chain(self.fan_out.iter().map(|it| &it.list)).cloned();
+        roots.chain(lists).any(|root| root.is_private())
+    }
+
     /// Whether it may stand in the table.
     ///
     /// # Errors

@@ -62,7 +62,7 @@ impl Key {
 
     /// The bytes that an identity key carries itself.
     pub(super) fn identity(&self) -> Option<&[u8]> {
-        (self.0.code() == IDENTITY).then(|| self.0.digest())
+        (ipfs_kit_private::hash_function(self.0.code()) == IDENTITY).then(|| self.0.digest())
     }
 
     /// The multihash.

@@ -112,6 +112,7 @@ async fn pin_late(call: &Call, root: &Cid, name: &str) -> Result<Option<String>,
 
 async fn import_one(call: &Call, upload: &mut Upload, name: &str) -> Result<CarImported, Error> {
     let options = CarOptions {
+        private: None,
         pin_roots: call.flag("pin-roots"),
         name: name.to_owned(),
         replicas_min: None,

@@ -164,6 +164,7 @@ impl State {
         let status =
             claims.first().ok_or_else(|| Failure::new(Code::NotFound, "not pinned"))?.status;
         Ok(PinInfo {
+            private: false,
             cid: cid.clone(),
             name: String::new(),
             status,

@@ -6,7 +6,7 @@ use ipfs_kit_content::cid::Block;
 use ipfs_kit_content::hash::matches;
 use ipfs_kit_content::import::{BlockSink, FileImporter, Hashing, SinkError, TreeBuilder};
 use ipfs_kit_content::profile::{ImportParams, LeafFormat};
-use ipfs_kit_store::blocks::{BlockStoreOptions, VerifiedBlock};
+use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions, VerifiedBlock};
 use ipfs_kit_store::disk::SimDisk;
 
 use super::*;

@@ -35,6 +35,9 @@ macro_rules! rows {
                 /// move a mutable file or directory
                 FilesMv = "files.mv" [Everyone, Ipfs, Local] Files:
                     FilesMvRequest => FilesChanged, FROM_TO;
+                /// make the caller's mutable files private, or public
+                FilesPrivate = "files.private" [Everyone, Ipfs, Local] Files @ Private:
+                    FilesPrivateRequest => FilesChanged, r#"{"private":false}"#;
                 /// replicate a small change of the mutable file system, and then commit it
                 FilesPush = "files.push" [Everyone, Cluster, Leader, Internal] Files:
                     FilesPushRequest => FilesPushed, r#"{"commit":{"owner":"cluster","from":0,"root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","commit":1},"dag_size_bytes":4,"blocks":[]}"#;

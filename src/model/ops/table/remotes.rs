@@ -41,6 +41,9 @@ macro_rules! rows {
                 /// read a range of a pack for a member without credentials
                 RemoteRange = "remote.range" [Everyone, Cluster, AnyMaster, Internal]:
                     RemoteRangeRequest => RemoteBytes, r#"{"name":"offsite","pack":1,"offset":0,"len":1}"#;
+                /// read blocks from the remotes for a leecher, as far as its caller may read them
+                RemoteRead = "remote.read" [Everyone, Cluster, AnyMaster, Internal] Read @ Private:
+                    RemoteCids => PushedBlocks, r#"{"cids":[]}"#;
                 /// report the roots that were read, which keeps them from being archived
                 RemoteReads = "remote.reads" [Everyone, Cluster, Leader, Internal]:
                     RemoteCids => Nothing, r#"{"cids":[]}"#;

@@ -1,4 +1,4 @@
-//! Operations on users, API tokens and the audit log.
+//! Operations on users, API tokens, privacy, shares and the audit log.
 
 macro_rules! rows {
     ($gathered:tt) => {
@@ -20,6 +20,27 @@ macro_rules! rows {
                 /// list the latest changes, and who made them
                 AuditLs = "audit.ls" [Everyone, Node, Master]:
                     Nothing => AuditList, "{}";
+                /// show whether new content is private by default
+                PrivateDefault = "private.default" [Everyone, Node, Master] @ Private:
+                    Nothing => PrivateDefaults, "{}";
+                /// change whether new content is private by default, for the cluster or for a user
+                PrivateDefaultSet = "private.default.set" [Everyone, Node, Leader] Admin + Audited @ Private:
+                    PrivateDefaultRequest => PrivateDefaults, r#"{"private":false}"#;
+                /// tell all members that the caller is about to store private content
+                PrivateEnable = "private.enable" [Everyone, Node, Leader, Internal] Read @ Private:
+                    Nothing => Nothing, "{}";
+                /// create a gateway link to a subtree, which may be private
+                ShareCreate = "share.create" [Everyone, Node, Local] Pin:
+                    ShareCreateRequest => ShareCreated, PATH;
+                /// list shares
+                ShareLs = "share.ls" [Everyone, Node, Master] Read @ Private:
+                    Nothing => ShareList, "{}";
+                /// revoke a share
+                ShareRm = "share.rm" [Everyone, Node, Leader] Pin @ Private:
+                    ShareRequest => ShareInfo, r#"{"id":"0000000000000000"}"#;
+                /// store the hash of a new share's secret
+                ShareStore = "share.store" [Everyone, Node, Leader, Internal] Pin @ Private:
+                    ShareStoreRequest => ShareInfo, r#"{"share":{"path":"/docs"},"root":"bafkqaaa","hash":"00"}"#;
                 /// add a named user
                 UserAdd = "user.add" [Everyone, Node, Leader] Admin + Audited:
                     UserRequest => UserInfo, USER;

@@ -1,0 +1,237 @@
+//! Private content: which audiences a caller may read, and for which one it writes.
+
+pub mod pins;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::ipfs::read::{Access, Blocks, DagReader};
+use ipfs_kit_actors::content::ipfs::verified;
+use ipfs_kit_actors::content::leases::Flight;
+use ipfs_kit_actors::content::outside::remotes::FromRemotes;
+use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_content::cid::Block;
+use ipfs_kit_content::read::{Extent, Lookahead};
+use ipfs_kit_content::walk::{DagWalk, LeafMemory};
+use ipfs_kit_core::access::{Credential, Principal, Scope};
+use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::{Audience, Cid, ParsedCid};
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_core::private::put_audience;
+use ipfs_kit_core::records::TableId;
+
+use crate::callers::Privacy;
+use crate::cars::put_failure;
+use crate::content::{blocks_of, read_failure};
+use crate::quotas::upload_store;
+use crate::refusals::{stopping, walk_failure};
+use crate::{Caller, Context, failure};
+
+/// How often, and at what interval, a node looks whether it has received a row that it has just asked for.
+const ARRIVAL_LOOKS: u32 = 100;
+const ARRIVAL_PAUSE: Duration = Duration::from_millis(20);
+
+/// Bytes and blocks that are copied together.
+const BATCH_BYTES: usize = 4 << 20;
+const BATCH_BLOCKS: usize = 1024;
+
+/// The audience of a caller's own private content. On a leecher, the cluster's covers only what that node has stored.
+pub fn own_audience(ctx: &Context, caller: Caller) -> Option<Audience> {
+    match caller.principal.user() {
+        Some(user) => ctx.known_accounts(|accounts| accounts.user(user)).map(|it| it.audience()),
+        None if caller.principal == Principal::Anonymous => None,
+        None => (!caller.is_elsewhere || ctx.is_trusted(caller)).then_some(Audience::CLUSTER),
+    }
+}
+
+fn reads_all(ctx: &Context, caller: Caller) -> bool {
+    caller.principal.has(Scope::Admin) && ctx.is_trusted(caller)
+}
+
+/// Whether a caller may read the private content of an audience.
+pub fn may_read(ctx: &Context, caller: Caller, audience: Audience) -> bool {
+    caller.privacy != Privacy::Public
+        && (own_audience(ctx, caller) == Some(audience) || reads_all(ctx, caller))
+}
+
+/// The audiences with private content that a caller may read, its own first.
+pub fn readable(ctx: &Context, caller: Caller) -> Vec<Audience> {
+    match caller.privacy {
+        Privacy::Within(audience) => return vec![audience],
+        Privacy::Any if !ctx.privacy(|privacy| privacy.is_unused()) => {}
+        Privacy::Any | Privacy::Public => return Vec::new(),
+    }
+    let (own, reads_all) = (own_audience(ctx, caller), reads_all(ctx, caller));
+    ctx.privacy(|privacy| {
+        let others = privacy.audiences().take_while(|_| reads_all).filter(|it| Some(*it) != own);
+        own.filter(|own| privacy.has(*own)).into_iter().chain(others).collect()
+    })
+}
+
+/// What a caller may read below a root. An internal CID says where to look, if the caller may look there.
+pub fn access(ctx: &Context, root: &Cid, caller: Caller) -> Access {
+    let named = root.audience().filter(|audience| may_read(ctx, caller, *audience));
+    let audiences = named.map_or_else(|| readable(ctx, caller), |named| vec![named]);
+    grant(ctx, audiences.first().copied(), caller);
+    let access = if named.is_some() { Access::within(named) } else { Access::among(audiences) };
+    access.look_here(&root.to_cid(), |cid| ctx.blocks.has(cid) || ctx.tiers.is_cached(cid));
+    access
+}
+
+/// On a leecher: remembers the caller's token, without which other members send no blocks of its `own` audience.
+pub fn grant(ctx: &Context, own: Option<Audience>, caller: Caller) {
+    if let (Some(own), Some(Credential::Token(token))) = (own, caller.credential)
+        && caller.principal.user().is_some()
+        && !ctx.is_trusted(ctx.local_caller())
+    {
+        ctx.cluster.grants.write(|grants| grants.insert(own, token));
+    }
+}
+
+/// The internal CID of a block if the caller finds it among private content, and otherwise the public one.
+pub async fn locate(ctx: &Context, cid: &Cid, caller: Caller) -> Result<Cid, Failure> {
+    if cid.is_private() || !readable(ctx, caller).is_empty() {
+        let blocks =
+            Blocks { farthest: Tier::Members, ..blocks_of(ctx, cid.clone(), caller).await };
+        match blocks.find(vec![cid.public().to_cid()]).await.map_err(|it| read_failure(&it)) {
+            Ok(_) => return Ok(cid.for_audience(blocks.access.audience())),
+            Err(error) if error.code == Code::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(cid.public())
+}
+
+/// Whether a caller's new content is private unless it says otherwise.
+pub fn is_default(ctx: &Context, caller: Caller) -> bool {
+    if ctx.privacy(|privacy| privacy.is_unused()) {
+        return false;
+    }
+    let audience = own_audience(ctx, caller);
+    ctx.privacy(|privacy| privacy.is_default(audience))
+}
+
+/// The audience for which a caller writes private content.
+pub fn writable(ctx: &Context, caller: Caller) -> Result<Audience, Failure> {
+    let may_write = caller.principal.user().is_some() || ctx.is_trusted(caller);
+    own_audience(ctx, caller).filter(|_| may_write).ok_or_else(|| {
+        failure(Code::NotPermitted, "private content needs a token, and on a leecher a user's".into())
+            .hint("use such a token; if the content is private only by default, set the private option to false")
+    })
+}
+
+/// The caller as one that writes private content if it asks for that, or has that default.
+pub async fn writing(
+    ctx: &Context,
+    caller: Caller,
+    is_private: Option<bool>,
+) -> Result<Caller, Failure> {
+    if !is_private.unwrap_or_else(|| is_default(ctx, caller)) {
+        return Ok(caller);
+    }
+    let audience = writable(ctx, caller)?;
+    let is_known = || ctx.privacy(|privacy| privacy.has(audience));
+    if !is_known() {
+        ctx.ask_for::<ops::PrivateEnable>(Nothing {}, caller.anew()).await?;
+        until_received(is_known).await;
+    }
+    Ok(Caller { privacy: Privacy::Within(audience), ..caller })
+}
+
+/// Waits a moment for a committed change, so that it is in force on this node when the caller hears of it.
+pub async fn until_received(is_received: impl Fn() -> bool) {
+    for _ in 0..ARRIVAL_LOOKS {
+        if is_received() {
+            break;
+        }
+        tokio::time::sleep(ARRIVAL_PAUSE).await;
+    }
+}
+
+/// On the leader: lets readers know that these audiences have content. Those that the caller may not read are skipped.
+pub async fn register(
+    ctx: &Context,
+    audiences: impl IntoIterator<Item = Audience>,
+    caller: Caller,
+) -> Result<(), Failure> {
+    let mut new = BTreeSet::from_iter(audiences);
+    new.retain(|it| !ctx.privacy(|privacy| privacy.has(*it)) && may_read(ctx, caller, *it));
+    if new.is_empty() {
+        return Ok(());
+    }
+    Box::pin(async {
+        crate::tasks::check_level(ctx, Feature::Private, "private content").await?;
+        let writes = new.into_iter().map(put_audience).collect();
+        ctx.submit_to_see(Op::WriteRecords { table: TableId::PRIVATE, writes }, ctx.leader_caller())
+            .await
+    })
+    .await
+}
+
+/// On the leader: refuses a claim on the private content of others.
+pub fn check_claimable(ctx: &Context, root: &Cid, caller: Caller) -> Result<(), Failure> {
+    match root.audience() {
+        Some(audience) if !may_read(ctx, caller, audience) => {
+            let message =
+                format!("the caller may not keep {} privately for this owner", root.public());
+            Err(failure(Code::NotPermitted, message).hint("use a token of its user"))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub fn stays_private(cid: &Cid) -> Failure {
+    failure(Code::Conflict, format!("{} is private, and this would publish it", cid.public()))
+        .hint("publish it first, with `pin.add` and the private option set to false")
+}
+
+/// For a holder of a private pin: its blocks from the cluster and its remotes, where they may be public too.
+pub async fn blocks_of_pin(ctx: &Context, cids: &[ParsedCid]) -> FromRemotes {
+    let Some(first) = cids.first() else { return FromRemotes::default() };
+    let blocks = blocks_of(ctx, first.into(), ctx.local_caller()).await;
+    match (Blocks { purpose: Purpose::Warm, ..blocks }).find(cids.to_vec()).await {
+        Ok(blocks) => FromRemotes { blocks, has_failed: false },
+        // The members have just been asked, and the transfer reports on them.
+        Err(error) => FromRemotes { blocks: Vec::new(), has_failed: error.has_remote_failed() },
+    }
+}
+
+/// Stores a private DAG on this node as public content. It is durable, and kept until the flight ends.
+pub async fn publish(
+    ctx: &Context,
+    root: &Cid,
+    is_direct: bool,
+    caller: Caller,
+) -> Result<Flight, Failure> {
+    let flight = ctx.flights.begin(upload_store(ctx, caller));
+    let top = ipfs_kit_core::pin::direct::scope(&root.public(), is_direct);
+    let blocks = Blocks { purpose: Purpose::Warm, ..blocks_of(ctx, root.clone(), caller).await };
+    let mut dag = DagReader::new(blocks, Lookahead::new(top, Extent::ALL).distinct(true));
+    let broken = |error| walk_failure(&error);
+    let mut walk = DagWalk::new([top], LeafMemory::First(0)).map_err(broken)?;
+    while !walk.is_done() {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while bytes < BATCH_BYTES
+            && batch.len() < BATCH_BLOCKS
+            && let Some(cid) = walk.next(1).pop()
+        {
+            let data = dag.block(cid).await.map_err(|error| read_failure(&error))?;
+            walk.visited(&cid, Some(&data)).map_err(broken)?;
+            bytes += data.len();
+            batch.push(Block { cid, data });
+        }
+        let (store, is_last) = (flight.blocks(), walk.is_done());
+        let put = move || {
+            store.put_verified(&verified(None, batch))?;
+            if is_last { store.sync() } else { Ok(()) }
+        };
+        let stored = work(&*ctx.executor, WorkLane::Bulk, put).await;
+        stored.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
+    }
+    Ok(flight)
+}

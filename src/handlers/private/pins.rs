@@ -1,0 +1,97 @@
+//! Private pins. To the state, the private and the public pin of a CID are two pins with different roots.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::leases::Flight;
+use ipfs_kit_core::claim::options::Predecessor;
+use ipfs_kit_core::claim::{Claim, Source};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_core::pin::network::PUBLIC_KEY;
+
+use crate::private::{check_claimable, locate, own_audience, publish, register, writing};
+use crate::{Caller, Context, failure};
+
+/// On the caller's node: gives a request the root that its privacy asks for. Content that it publishes is copied to
+/// this node, and kept until the flight ends.
+pub async fn choose_root(
+    ctx: &Context,
+    pin: &mut PinAddRequest,
+    caller: Caller,
+) -> Result<Option<Flight>, Failure> {
+    let is_announced = pin.metadata.get(PUBLIC_KEY).is_some_and(|it| it == "true");
+    let wanted = pin.private.or(is_announced.then_some(false));
+    let audience = writing(ctx, caller, wanted).await?.audience();
+    if pin.private != Some(false) {
+        pin.cid = pin.cid.for_audience(audience.or(pin.cid.audience()));
+        return Ok(None);
+    }
+    // Older masters do not know the field, and have no private pins.
+    pin.private.take_if(|_| !ctx.level().has(Feature::Private));
+    let found = locate(ctx, &pin.cid, caller).await?;
+    pin.cid = found.public();
+    if !found.is_private() {
+        return Ok(None);
+    }
+    pin.origin = Some(ctx.cluster.node);
+    publish(ctx, &found, pin.direct, caller).await.map(Some)
+}
+
+/// On the leader: checks a request's root, and relates it to the caller's claims on the other form of the same CID.
+///
+/// Pinning what is pinned only privately does not publish it by accident. A claim that changes its privacy replaces
+/// the former one, as it would with any other option.
+pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> Result<(), Failure> {
+    check_claimable(ctx, &pin.cid, caller)?;
+    register(ctx, pin.cid.audience(), caller).await?;
+    let is_unused = ctx.privacy(|privacy| privacy.is_unused());
+    let Some(audience) = (!is_unused).then(|| own_audience(ctx, caller)).flatten() else {
+        return Ok(());
+    };
+    let (owner, is_by_hand) =
+        (ctx.owner(caller)?, !pin.source.is_automatic() && pin.source != Source::Recovered);
+    let (public, private) = (pin.cid.public(), pin.cid.for_audience(Some(audience)));
+    ctx.consensus().state.read(|state| {
+        let claim = |root: &Cid, is_meant: &dyn Fn(&Claim) -> bool| {
+            state.claims(root).into_iter().find(|it| it.owner == owner && is_meant(it))
+        };
+        if pin.cid == public
+            && is_by_hand
+            && (pin.private, pin.origin) == (None, None)
+            && state.pins().contains_key(&private)
+            && claim(&public, &|_| true).is_none()
+        {
+            pin.cid = private.clone();
+        }
+        if let Some(old) = &mut pin.replaces {
+            let is_old = |it: &Claim| it.name == old.name && it.source == old.source;
+            let other = old.cid.for_audience(Some(audience));
+            if claim(&old.cid, &is_old).is_none() && claim(&other, &is_old).is_some() {
+                old.cid = other;
+            }
+            return;
+        }
+        let other = if pin.cid == public { private } else { public };
+        let is_same = |it: &Claim| {
+            it.source == pin.source
+                && (it.name == pin.name || it.source.is_one_per_root())
+                && (it.is_direct() || !pin.direct)
+        };
+        pin.replaces =
+            claim(&other, &is_same).filter(|_| is_by_hand).map(|Claim { source, name, .. }| {
+                Box::new(Predecessor {
+                    cid: other,
+                    source,
+                    name,
+                    expected: None,
+                    has_successor: false,
+                })
+            });
+    });
+    if pin.cid.is_private() && pin.metadata.get(PUBLIC_KEY).is_some_and(|it| it == "true") {
+        return Err(failure(Code::Usage, "a private pin cannot be announced".into())
+            .hint("omit the public option, or set the private option to false"));
+    }
+    Ok(())
+}
