@@ -12,7 +12,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::pack::Entry;
 use ipfs_kit_core::ops::{ServicePin, ServicePinLsRequest, ServicePinPage};
 use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
+use ipfs_kit_core::remote::{KeyId, Remote, RemoteError, RemoteFault};
 
 /// Objects in one page of a listing.
 pub const LISTED_MAX: usize = 1000;
@@ -27,7 +27,18 @@ pub type Reply<'a, T> = BoxFuture<'a, Result<T, RemoteError>>;
 pub trait RemoteClients: Send + Sync {
     /// A client, without any request to the remote. It is cheap to call for each use, and notices changed credentials
     /// within seconds. `Ok(None)`: this node has no credentials for the remote.
-    fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Option<Arc<dyn RemoteClient>>>;
+    ///
+    /// An encrypted remote needs the ID of its current `key`, and fails to open if the credentials lack that key.
+    fn open<'a>(
+        &'a self,
+        remote: &'a Remote,
+        key: Option<KeyId>,
+    ) -> Reply<'a, Option<Arc<dyn RemoteClient>>>;
+
+    /// The encryption keys that this node has now for the remote with this name, in the order of its credentials.
+    fn key_ids(&self, _name: String) -> Reply<'_, Vec<KeyId>> {
+        ready(Ok(Vec::new())).boxed()
+    }
 
     /// Durably stores or deletes the token of the remote with this prefix. It overrides the operator's credentials.
     fn store_token(&self, _prefix: String, _token: Option<String>) -> Reply<'_, ()> {
@@ -45,7 +56,7 @@ pub trait RemoteClients: Send + Sync {
 pub struct ListedObject {
     /// Its name below the remote's prefix, with the directory.
     pub name: String,
-    /// Its size.
+    /// Its size, without what encryption adds.
     pub bytes: u64,
 }
 
@@ -96,9 +107,15 @@ pub trait RemoteClient: Send + Sync {
     }
 
     /// Exactly the bytes of a range, which is not empty. An absent object is [`RemoteFault::Missing`], and one that is
-    /// too short [`RemoteFault::Corrupt`]. No other failure has these faults.
+    /// too short [`RemoteFault::Corrupt`]. So is an encrypted one that does not authenticate. No other failure has
+    /// these faults, in particular not a missing key.
     fn get<'a>(&'a self, _object: &'a RemoteObject, _range: Range<u64>) -> Reply<'a, Bytes> {
         unsupported("read objects")
+    }
+
+    /// The key that an object of an encrypted remote names, whether or not this node has it.
+    fn key_of<'a>(&'a self, _object: &'a RemoteObject) -> Reply<'a, KeyId> {
+        unsupported("encrypt objects")
     }
 
     /// The first [`LISTED_MAX`] objects in a directory whose names come after `after`, in the order of their names.

@@ -45,7 +45,8 @@ pub(crate) async fn store_backup(
     let at_ms = service.ctx.now_committed_ms().max(latest.map_or(0, |it| it.at_ms + 1));
     let take = |state: &ClusterState| (state.snapshot(), state.index(), state.fingerprint());
     let (state, index, fingerprint) = service.ctx.linearizable(take).await?;
-    let bytes = on_bulk_lane(&service.ctx, move || Bytes::from(backup::write(state))).await?;
+    let write = if remote.is_encrypted() { backup::write_with_site_keys } else { backup::write };
+    let bytes = on_bulk_lane(&service.ctx, move || Bytes::from(write(state))).await?;
     let object = RemoteObject::named(backup_name(at_ms));
     client.put(&object, bytes.clone()).await?;
     if let Err(error) = read_back(&*client, &object, &bytes).await {

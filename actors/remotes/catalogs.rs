@@ -5,12 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::ports::remote::RemoteClient;
+use ipfs_kit_actors::ports::remote::{LISTED_MAX, ListedObject, RemoteClient};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::remote::catalog::{Catalog, CatalogStep, PackState, STEP_ITEMS_MAX};
 use ipfs_kit_core::remote::catalogs::Catalogs;
+use ipfs_kit_core::remote::encryption::Encryption;
 use ipfs_kit_core::remote::objects::{PackId, RemoteObject};
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::ranges::RANGE_BYTES_MAX;
@@ -25,6 +28,9 @@ pub(crate) const POLL: Duration = Duration::from_millis(500);
 
 /// A page begins no pack after this time, so that it ends before its request does.
 pub(crate) const PAGE_TIME: Duration = Duration::from_secs(5);
+
+/// Pages of a listing of markers or backups; far more than there can be namespaces.
+const PAGES_MAX: usize = 1000;
 
 /// Why work on a remote has stopped.
 #[derive(Debug)]
@@ -104,11 +110,47 @@ pub(crate) async fn commit_step(
     commit_remote(ctx, RemoteOp::Step(remote.prefix.clone(), step), ctx.leader_caller()).await
 }
 
+/// The masters that this node has heard of, with their names.
+pub(crate) fn masters(ctx: &Context) -> Vec<(NodeId, String)> {
+    ctx.view().read(|view| {
+        let masters = view.members().values().filter(|it| it.spec.role == Role::Master);
+        masters.map(|master| (master.id, master.spec.name.clone())).collect()
+    })
+}
+
+/// On any node: the latest that it knows of a remote's encryption; `None` only if the remote is plain.
+pub(crate) fn encryption_of(
+    ctx: &Context,
+    remote: &Remote,
+) -> Result<Option<Encryption>, RemoteError> {
+    if !remote.is_encrypted() {
+        return Ok(None);
+    }
+    // A master's view may lag behind its state, and a former master's state behind its view.
+    let in_state = ctx.consensus().state.read(|it| Encryption::find(it.records(), &remote.prefix));
+    let in_view = ctx.view().read(|it| Encryption::find(it.records(), &remote.prefix));
+    match in_state.into_iter().chain(in_view).max_by_key(|(_, revision)| *revision) {
+        Some((encryption, _)) => Ok(Some(encryption)),
+        None => Err(RemoteError::new(
+            RemoteFault::Credentials,
+            "this node has not heard of its key yet",
+        )),
+    }
+}
+
+/// `None` if this node has no credentials.
+pub(crate) async fn open_client(
+    ctx: &Context,
+    remote: &Remote,
+) -> Result<Option<Arc<dyn RemoteClient>>, RemoteError> {
+    ctx.remote_clients.open(remote, encryption_of(ctx, remote)?.map(|it| it.key())).await
+}
+
 pub(crate) async fn remote_client(
     ctx: &Context,
     remote: &Remote,
 ) -> Result<Arc<dyn RemoteClient>, RemoteError> {
-    ctx.remote_clients.open(remote).await?.ok_or_else(|| {
+    open_client(ctx, remote).await?.ok_or_else(|| {
         let name = ctx.spec.read(|spec| spec.name.clone());
         RemoteError::new(
             RemoteFault::Credentials,
@@ -146,6 +188,26 @@ pub(crate) async fn mark_packs(
         commit_step(ctx, remote, CatalogStep::Mark(some.to_vec(), state)).await?;
     }
     Ok(())
+}
+
+/// All objects in a directory, by name.
+pub(crate) async fn list_all(
+    client: &dyn RemoteClient,
+    directory: &str,
+) -> Result<Vec<ListedObject>, RemoteError> {
+    let mut all: Vec<ListedObject> = Vec::new();
+    for _ in 0..PAGES_MAX {
+        let page = client.list(directory, all.last().map_or("", |it| &it.name)).await?;
+        let is_last = page.len() < LISTED_MAX;
+        all.extend(page);
+        if is_last {
+            return Ok(all);
+        }
+    }
+    Err(RemoteError::new(
+        RemoteFault::Refused,
+        format!("{directory}/ below its prefix has too many objects"),
+    ))
 }
 
 /// Fails unless the remote returns exactly these bytes.

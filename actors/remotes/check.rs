@@ -6,21 +6,24 @@ use futures_util::future::join_all;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Handles, RemoteChecked, RemoteProbeResult, RemoteRequest};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 use ipfs_kit_handlers::remote_claims::ask_for_remote;
 use ipfs_kit_handlers::{Caller, Context};
 
 use crate::Remotes;
-use crate::catalogs::remote_client;
+use crate::catalogs::{masters, open_client, remote_client};
+use crate::keys::check_own_keys;
 
 const PROBE_WITHIN: Duration = Duration::from_secs(14);
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(17);
 
 async fn probe(ctx: &Context, remote: &Remote) -> RemoteProbeResult {
-    let checked = async { remote_client(ctx, remote).await?.check().await };
+    let checked = async {
+        remote_client(ctx, remote).await?.check().await?;
+        check_own_keys(ctx, remote).await
+    };
     let late = |_| {
         let reason = format!("no response within {} s", PROBE_WITHIN.as_secs());
         RemoteError::new(RemoteFault::Endpoint, reason)
@@ -62,16 +65,13 @@ impl Handles<ops::RemoteCheck, Caller> for Remotes {
     async fn handle(&self, request: RemoteRequest, _: Caller) -> Result<RemoteChecked, Failure> {
         let remote = ask_for_remote(&self.ctx, &request.name).await?;
         let (mut others, cluster) = (Vec::new(), &self.ctx.cluster);
-        let masters: Vec<(NodeId, String)> = cluster.view.read(|view| {
-            let masters = view.members().values().filter(|it| it.spec.role == Role::Master);
-            masters.map(|master| (master.id, master.spec.name.clone())).collect()
-        });
+        let masters = masters(&self.ctx);
         let needs_credentials = masters.iter().any(|(node, _)| *node == cluster.node);
         for master in masters.into_iter().filter(|(node, _)| *node != cluster.node) {
             others.push(probe_from(cluster, master, &request));
         }
         let own = async {
-            let has_none = matches!(self.ctx.remote_clients.open(&remote).await, Ok(None));
+            let has_none = matches!(open_client(&self.ctx, &remote).await, Ok(None));
             if has_none && !needs_credentials {
                 None
             } else {

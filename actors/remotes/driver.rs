@@ -12,6 +12,7 @@ use ipfs_kit_handlers::Context;
 use crate::Remotes;
 use crate::catalogs::{POLL, Stopped, read_catalog, read_catalogs};
 use crate::files::copy_files;
+use crate::keys::watch_keys;
 use crate::locate::load_stalled_indexes;
 use crate::memory::{Activity, RETRY_FIRST};
 use crate::origins::make_offers;
@@ -57,11 +58,15 @@ async fn drive_remote(service: &Remotes, runner: &Runner, name: &str) {
         .flat_map(|class| [Activity::Upload(class), Activity::Release(class)])
         .chain([Activity::Followup, Activity::Files]);
     let polled = join_all(polled.map(|activity| repeat(service, runner, &remote, activity, POLL)));
+    let periodic =
+        [Activity::Upkeep].into_iter().chain(remote.is_encrypted().then_some(Activity::Keys));
+    let periodic =
+        join_all(periodic.map(|activity| repeat(service, runner, &remote, activity, every)));
     tokio::select! {
         biased;
         () = is_current => {}
         _ = polled => {}
-        () = Box::pin(repeat(service, runner, &remote, Activity::Upkeep, every)) => {}
+        _ = periodic => {}
     }
     service.of(&remote).stop_driving();
 }
@@ -81,6 +86,7 @@ async fn repeat(
             Activity::Files => copy_files(service, remote).await,
             Activity::Upkeep => keep_up(service, remote).await,
             Activity::Followup => follow_up(service, remote).await,
+            Activity::Keys => watch_keys(&service.ctx, remote).await,
         };
         let is_ok = result.is_ok();
         match result {

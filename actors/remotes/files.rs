@@ -6,56 +6,95 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::ports::remote::{LISTED_MAX, RemoteClient};
+use ipfs_kit_actors::ports::remote::{ListedObject, RemoteClient};
 use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::DamagedPack;
 use ipfs_kit_core::records::TableId;
+use ipfs_kit_core::remote::encryption::Encryption;
 use ipfs_kit_core::remote::files::{Progress, covers};
 use ipfs_kit_core::remote::objects::{MARKERS, Marker, RemoteObject};
 use ipfs_kit_core::remote::op::{FilesStep, RemoteOp};
-use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind};
+use ipfs_kit_core::remote::{Remote, RemoteError, RemoteKind};
 use ipfs_kit_handlers::{Caller, Context};
 use tokio::time::Instant;
 
 use crate::Remotes;
 use crate::backup::store_backup;
-use crate::catalogs::{PAGE_TIME, POLL, Stopped, commit_remote, read_back, remote_client};
+use crate::catalogs::{
+    PAGE_TIME, POLL, Stopped, commit_remote, encryption_of, list_all, read_back, remote_client,
+};
 
 /// The shortest time between two copies of a namespace.
 const COPY_EVERY: Duration = Duration::from_secs(20);
 
 const STEPS_AT_ONCE: usize = 8;
 
-/// Pages of the listing of markers; far more than there can be namespaces.
-const PAGES_MAX: usize = 1000;
+/// Far more than a namespace, two numbers and a CID take.
+const MARKER_BYTES_MAX: u64 = 4096;
 
-/// All markers in the bucket, oldest first for each namespace.
-pub(crate) async fn list_markers(
+/// A marker's object and its content. On a plain remote the name is the record, and on an encrypted one the content.
+fn marker_object(encryption: Option<Encryption>, marker: &Marker) -> (RemoteObject, Bytes) {
+    let (name, body) = match encryption {
+        Some(encryption) => (encryption.marker_name(marker), marker.name()),
+        None => (marker.name(), marker.root.to_string()),
+    };
+    (RemoteObject::named(name), body.into())
+}
+
+/// The content of a marker.
+pub(crate) async fn read_marker(
     client: &dyn RemoteClient,
-) -> Result<BTreeSet<Marker>, RemoteError> {
-    let (mut markers, mut after) = (BTreeSet::new(), String::new());
-    for _ in 0..PAGES_MAX {
-        let page = client.list(MARKERS, &after).await?;
-        markers.extend(page.iter().filter_map(|object| Marker::from_name(&object.name)));
-        match page.get(LISTED_MAX - 1) {
-            Some(last) => after.clone_from(&last.name),
-            None => return Ok(markers),
+    listed: &ListedObject,
+) -> Result<Bytes, RemoteError> {
+    let range = 0..listed.bytes.clamp(1, MARKER_BYTES_MAX);
+    client.get(&RemoteObject::named(listed.name.clone()), range).await
+}
+
+/// All markers in the bucket, oldest first for each namespace, and those that are damaged.
+pub(crate) async fn list_markers(
+    remote: &Remote,
+    client: &dyn RemoteClient,
+) -> Result<(BTreeSet<Marker>, Vec<DamagedPack>), RemoteError> {
+    let read = |listed: ListedObject| async move {
+        let record = match remote.is_encrypted() {
+            true => read_marker(client, &listed).await,
+            false => Ok(listed.name.clone().into()),
+        };
+        (listed.name, record)
+    };
+    let mut records =
+        stream::iter(list_all(client, MARKERS).await?).map(read).buffered(STEPS_AT_ONCE);
+    let (mut markers, mut damaged) = (BTreeSet::new(), Vec::new());
+    while let Some((name, record)) = records.next().await {
+        match record {
+            Ok(record) => markers.extend(Marker::from_name(&String::from_utf8_lossy(&record))),
+            Err(error) if error.is_damage() => {
+                damaged.push(DamagedPack { name, reason: error.reason })
+            }
+            Err(error) => return Err(error),
         }
     }
-    Err(RemoteError::new(
-        RemoteFault::Refused,
-        format!("{MARKERS}/ below its prefix has too many objects"),
-    ))
+    Ok((markers, damaged))
 }
 
 /// Deletes a namespace's markers, or those that are older than `kept`.
 async fn delete_markers(
     client: &dyn RemoteClient,
+    encryption: Option<Encryption>,
     namespace: &str,
     kept: Option<&Marker>,
 ) -> Result<(), RemoteError> {
-    let is_obsolete = |it: Marker| it.namespace == namespace && kept.is_none_or(|kept| it < *kept);
-    for object in client.list(MARKERS, &format!("{MARKERS}/{namespace}.")).await? {
-        if Marker::from_name(&object.name).is_some_and(is_obsolete) {
+    let from = encryption
+        .map_or_else(|| format!("{MARKERS}/{namespace}."), |it| it.marker_prefix(namespace));
+    let is_obsolete = |name: &str| match encryption {
+        Some(it) => {
+            name.starts_with(&from) && kept.is_none_or(|kept| *name < *it.marker_name(kept))
+        }
+        None => Marker::from_name(name)
+            .is_some_and(|it| it.namespace == namespace && kept.is_none_or(|kept| it < *kept)),
+    };
+    for object in client.list(MARKERS, &from).await? {
+        if is_obsolete(&object.name) {
             client.delete(&RemoteObject::named(object.name)).await?;
         }
     }
@@ -137,15 +176,15 @@ async fn take_files_step(
         }
     };
     let client = remote_client(&service.ctx, remote).await?;
+    let encryption = encryption_of(&service.ctx, remote)?;
     if let Some(marker) = kept {
-        let (object, body) =
-            (RemoteObject::named(marker.name()), Bytes::from(marker.root.to_string()));
+        let (object, body) = marker_object(encryption, marker);
         client.put(&object, body.clone()).await?;
         read_back(&*client, &object, &body).await?;
     }
     // First, so that a bucket that refuses deletions still gets newer copies.
     commit_files(&service.ctx, remote, step.clone()).await?;
-    Ok(delete_markers(&*client, namespace, kept).await?)
+    Ok(delete_markers(&*client, encryption, namespace, kept).await?)
 }
 
 /// Has the current roots copied now, and waits a few seconds for that.

@@ -11,6 +11,7 @@ mod copies;
 pub mod driver;
 mod files;
 mod integrity;
+mod keys;
 mod locate;
 mod manage;
 mod memory;

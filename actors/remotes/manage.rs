@@ -26,10 +26,15 @@ use crate::catalogs::{
     read_catalog, read_catalogs, remote_named,
 };
 use crate::files::{cover_files, flush_files};
+use crate::keys::new_encryption;
 use crate::reconcile::check_no_unknown_packs;
 use crate::release::{check_no_only_copy, detach_command};
 
 const FAILING_PINS_SHOWN: usize = 20;
+
+fn check_form(remote: &Remote) -> Result<(), Failure> {
+    remote.check().map_err(|rule| failure(Code::Usage, rule.to_owned()))
+}
 
 async fn define_remote(
     service: &Remotes,
@@ -37,7 +42,7 @@ async fn define_remote(
     remote: &Remote,
     caller: Caller,
 ) -> Result<(), Failure> {
-    remote.check().map_err(|rule| failure(Code::Usage, rule.to_owned()))?;
+    check_form(remote)?;
     check_level(&service.ctx, Feature::Remotes, "remotes").await?;
     commit_remote(&service.ctx, op, caller).await?;
     service.added.notify_one();
@@ -47,11 +52,12 @@ async fn define_remote(
 impl Handles<ops::RemoteAdd, Caller> for Remotes {
     async fn handle(&self, request: RemoteAddRequest, caller: Caller) -> Result<Remote, Failure> {
         check_may_manage_remotes(&self.ctx, caller)?;
-        let RemoteAddRequest { name, url, kind, service_did, options } = request;
+        let RemoteAddRequest { name, url, kind, service_did, encrypt, options } = request;
         let is_chosen = options.is_default == Some(true);
         let kind = kind.unwrap_or(RemoteKind::S3);
         let policy = RemotePolicy::of(kind);
-        let prefix = remote::prefix(&name, random_bytes(&self.ctx));
+        let suffix = if encrypt { remote::ENCRYPTED_SUFFIX } else { "" };
+        let prefix = remote::prefix(&name, random_bytes(&self.ctx)) + suffix;
         let (endpoint, region) = (None, None);
         let remote = options.applied_to(Remote {
             name,
@@ -69,14 +75,25 @@ impl Handles<ops::RemoteAdd, Caller> for Remotes {
         .await?
         {
             // The same request again, as after a change of the leader.
-            Some(old) if Remote { prefix: old.prefix.clone(), ..remote.clone() } == old => Ok(old),
+            Some(old)
+                if old.is_encrypted() == encrypt
+                    && Remote { prefix: old.prefix.clone(), ..remote.clone() } == old =>
+            {
+                Ok(old)
+            }
             Some(old) => Err(failure(
                 Code::Conflict,
                 format!("there is already a remote named {}", old.name),
             )
             .hint("choose another name, or change that one with `remote.set`")),
             None => {
-                define_remote(self, RemoteOp::Add(remote.clone()), &remote, caller.anew()).await?;
+                // Before its name is looked up in the credentials.
+                check_form(&remote)?;
+                let op = match new_encryption(&self.ctx, &remote).await? {
+                    Some(encryption) => RemoteOp::AddEncrypted(remote.clone(), encryption),
+                    None => RemoteOp::Add(remote.clone()),
+                };
+                define_remote(self, op, &remote, caller.anew()).await?;
                 Ok(remote)
             }
         }?;

@@ -82,6 +82,8 @@ pub(crate) enum Activity {
     Files,
     /// Verifying suspect packs, and unregistering roots.
     Followup,
+    /// Checking that every master has the keys of an encrypted remote.
+    Keys,
 }
 
 impl Activity {
@@ -92,6 +94,7 @@ impl Activity {
             Self::Upkeep => "upkeep",
             Self::Files => "files",
             Self::Followup => "followup",
+            Self::Keys => "keys",
         }
     }
 }

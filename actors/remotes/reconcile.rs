@@ -15,7 +15,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
-use ipfs_kit_core::remote::objects::{Marker, PACKS, PackId, RemoteObject};
+use ipfs_kit_core::remote::objects::{Blob, Marker, PACKS, PackId, RemoteObject};
 use ipfs_kit_core::remote::op::FilesStep;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, marks};
 use ipfs_kit_core::state::ClusterState;
@@ -148,7 +148,7 @@ async fn reconcile_page(
         |id: PackId| DamagedPack { name: id.pack_name(), reason: "it is missing".to_owned() };
     page.damaged.extend(lost.into_iter().filter(is_used).map(damaged));
     if last.is_none() {
-        let markers = markers_to_adopt(&service.ctx, remote, &*client, action).await?;
+        let markers = markers_to_adopt(&service.ctx, remote, &*client, action, &mut page).await?;
         adopt_files(service, remote, markers, &mut page).await?;
     }
     Ok(RemoteReconciled { next: last.map(PackId::pack_name), ..page })
@@ -160,13 +160,16 @@ async fn markers_to_adopt(
     remote: &Remote,
     client: &dyn RemoteClient,
     action: ReconcileAction,
+    page: &mut RemoteReconciled,
 ) -> Result<Vec<Marker>, RemoteError> {
     if action != ReconcileAction::Adopt
         || read_catalog(ctx, remote, |it| it.needs_reconcile()) != Some(true)
     {
         return Ok(Vec::new());
     }
-    let mut markers: Vec<Marker> = list_markers(client).await?.into_iter().rev().collect();
+    let (markers, damaged) = list_markers(remote, client).await?;
+    page.damaged.extend(damaged);
+    let mut markers: Vec<Marker> = markers.into_iter().rev().collect();
     markers.dedup_by(|older, newer| older.namespace == newer.namespace);
     Ok(markers)
 }
@@ -272,6 +275,12 @@ async fn adopt_pack(
         }
     };
     files.index_hash = pack::index_hash(&pack::write_index(id.0, &entries));
+    if remote.is_encrypted() {
+        // Decrypting them has authenticated both.
+        let (pack, index) = (files.pack(id), files.index(id));
+        files.blobs =
+            [client.key_of(&pack).await?, client.key_of(&index).await?].map(Blob::encrypted).into();
+    }
     // First, because a pack that the state knows is not examined again. Roots of mutable files are
     // included: an index does not show whether somebody had pinned them too.
     let roots = entries.iter().filter(|entry| entry.is_root).map(|entry| Cid::from(&entry.cid));

@@ -98,7 +98,14 @@ impl Handles<ops::ServiceAdd, Caller> for Remotes {
             }
             None => {
                 let (kind, options) = (Some(RemoteKind::Pinning), RemoteOptions::default());
-                let request = RemoteAddRequest { name, url, kind, service_did: None, options };
+                let request = RemoteAddRequest {
+                    name,
+                    url,
+                    kind,
+                    service_did: None,
+                    encrypt: false,
+                    options,
+                };
                 self.ctx.ask_for::<ops::RemoteAdd>(request, caller).await?
             }
         };

@@ -18,8 +18,8 @@ use tokio::time::Instant;
 
 use crate::Remotes;
 use crate::catalogs::{
-    POLL, Stopped, applied_index, commit_step, current_catalogs, on_bulk_lane, read_back,
-    read_catalog, remote_client,
+    POLL, Stopped, applied_index, commit_step, current_catalogs, encryption_of, on_bulk_lane,
+    read_back, read_catalog, remote_client,
 };
 use crate::copies::{copy_of, store_copies, verify_replacements};
 use crate::integrity::probe_packs;
@@ -94,7 +94,7 @@ async fn upload(
     });
     let store = |Batch { pack, pins, reused }| async move {
         if let Some((id, packed)) = pack {
-            store_pack(service, remote, client, id, packed).await?;
+            store_pack(service, remote, id, packed).await?;
         }
         // A copy with a pack that turns out damaged is not stored, and its next attempt uploads those blocks.
         probe_packs(&service.ctx, remote, reused).await?;
@@ -118,7 +118,6 @@ async fn upload(
 async fn store_pack(
     service: &Remotes,
     remote: &Remote,
-    client: &dyn RemoteClient,
     id: PackId,
     Packed { pack, index, entries }: Packed,
 ) -> Result<(), Stopped> {
@@ -132,14 +131,20 @@ async fn store_pack(
         let (pack, index) = (pack.clone(), index.clone());
         files.blobs = on_bulk_lane(&service.ctx, move || vec![blob(&pack), blob(&index)]).await?;
     }
-    let began = Instant::now();
+    if let Some(encryption) = encryption_of(&service.ctx, remote)? {
+        files.blobs = vec![Blob::encrypted(encryption.key()); 2];
+    }
+    // The round's client may be from before a rotation.
+    let (client, began) = (&*remote_client(&service.ctx, remote).await?, Instant::now());
     commit_step(&service.ctx, remote, CatalogStep::Begin(id, files.clone())).await?;
     check_still_uploading(&service.ctx, remote, id, began).await?;
     let pack_url = client.put(&files.pack(id), pack.clone()).await?;
     check_still_uploading(&service.ctx, remote, id, began).await?;
     let index_url = client.put(&files.index(id), index.clone()).await?;
     for (blob, url) in files.blobs.iter_mut().zip([pack_url, index_url]) {
-        blob.url = url.unwrap_or_default();
+        if let Some(url) = url {
+            blob.url = url;
+        }
     }
     let applied = applied_index(&service.ctx);
     read_back(client, &files.pack(id), &pack).await?;

@@ -3262,6 +3262,7 @@ class Operations:
         archive_after: str | float | timedelta | None = None,
         backup_every: str | float | timedelta | None = None,
         pack_size: int | str | None = None,
+        encrypt: bool | None = None,
         kind: Literal["s3", "pinning", "storacha"] | None = None,
         options: Mapping[str, Any] | None = None,
         service_did: str | None = None,
@@ -3280,6 +3281,7 @@ class Operations:
         :param archive_after: Archive pins unread for this time, or "never".
         :param backup_every: Time between backups of the state, or "never".
         :param pack_size: Target size of a pack.
+        :param encrypt: S3: encrypt every object, with the first ``encryption_key`` in the masters' credentials.
         :param kind: Default: ``s3``.
         :param options: What differs from the defaults. Keys: ``archive_after_ms``, ``backup_every_ms``,
             ``endpoint``, ``grace_ms``, ``is_default``, ``pack_bytes``, ``region``.
@@ -3317,6 +3319,37 @@ class Operations:
         :param name: The remote's name.
         :return: A result with ``endpoint``, ``kind``, ``name``, ``policy``, ``prefix``, ``region``,
             ``service_did``, ``url``.
+        """
+
+    @forwarded
+    def remote_key_ls(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """List the keys of an encrypted remote, and what still needs each.
+
+        Runs ``remote.key.ls``.
+
+        :param name: The remote's name.
+        :return: A result with ``items``.
+        """
+
+    @forwarded
+    def remote_key_reencrypt(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Replace the packs and markers that have an earlier key.
+
+        Runs ``remote.key.reencrypt``.
+
+        :param name: The remote's name.
+        :return: A result with ``markers``, ``packs``.
+        """
+
+    @forwarded
+    def remote_key_rotate(self, name: str, key: str, *, correlation_id: str | None = None) -> Result:
+        """Encrypt new objects with another key, which every master must have.
+
+        Runs ``remote.key.rotate``.
+
+        :param name: The remote's name.
+        :param key: The key's ID, never the key itself.
+        :return: A result with ``key``, ``name``.
         """
 
     @forwarded

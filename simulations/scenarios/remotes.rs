@@ -38,7 +38,7 @@ const SETTLE_MS: u64 = 300_000;
 #[must_use]
 pub fn add_request(options: RemoteOptions) -> RemoteAddRequest {
     let (name, url) = (NAME.to_owned(), "s3://bucket".to_owned());
-    RemoteAddRequest { name, url, kind: None, service_did: None, options }
+    RemoteAddRequest { name, url, kind: None, service_did: None, encrypt: false, options }
 }
 
 /// The options of an add that asks for a copy on the remote; 0 replicas keep it only there.

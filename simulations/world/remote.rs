@@ -18,7 +18,7 @@ use ipfs_kit_actors::ports::remote::{
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind};
+use ipfs_kit_core::remote::{KeyId, Remote, RemoteError, RemoteFault, RemoteKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -266,7 +266,11 @@ struct Clients {
 }
 
 impl RemoteClients for Clients {
-    fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Option<Arc<dyn RemoteClient>>> {
+    fn open<'a>(
+        &'a self,
+        remote: &'a Remote,
+        _: Option<KeyId>,
+    ) -> Reply<'a, Option<Arc<dyn RemoteClient>>> {
         let is_authorized = self.sim.bucket.read(|bucket| bucket.authorized.contains(&self.host));
         let client = (is_authorized && remote.kind == RemoteKind::S3).then(|| {
             let client = Client { sim: self.sim.clone(), host: self.host, remote: remote.clone() };

@@ -60,8 +60,10 @@ pub use pins::{
 pub use raft::{LeaderCommand, RaftCommand};
 pub use rebalance::RebalanceCommand;
 pub use recovery::{BackupArgs, RestoreArgs};
-pub use remote::{RemoteAddArgs, RemoteCommand, RemoteReconcileArgs, RemoteSetArgs};
-pub use remote_transfer::{BucketArgs, RemoteExportArgs, RemoteImportArgs};
+pub use remote::{
+    RemoteAddArgs, RemoteCommand, RemoteKeyCommand, RemoteReconcileArgs, RemoteSetArgs,
+};
+pub use remote_transfer::{BucketArgs, RemoteDecryptArgs, RemoteExportArgs, RemoteImportArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use sites::{PublishArgs, SiteCommand, SiteKeyCommand};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};

@@ -19,7 +19,10 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::task::job::CHILD_VERB;
 use ipfs_kit_engine::DiskMaker;
 
-use args::{ApiCommand, AuditCommand, Cli, ClientCommand, Command, Globals, MemberCommand};
+use args::{
+    ApiCommand, AuditCommand, Cli, ClientCommand, Command, Globals, MemberCommand, RemoteCommand,
+    RemoteKeyCommand,
+};
 use error::{CliError, Done, VerbResult, finish};
 use output::Output;
 use session::Session;
@@ -174,6 +177,12 @@ async fn run_verb<W: Write>(
         ClientCommand::Doctor => return doctor::run(globals, &mut output).await,
         ClientCommand::Import(command) => return import::run(globals, output, command).await,
         ClientCommand::Status { ready: true } => return status::ready(globals, output).await,
+        ClientCommand::Remote(RemoteCommand::Key(RemoteKeyCommand::Gen)) => {
+            return remote::keys::generate(globals, &mut output);
+        }
+        ClientCommand::Remote(RemoteCommand::Decrypt(args)) => {
+            return remote::decrypt::run(globals, &mut output, args).await;
+        }
         ClientCommand::Stop => return stop::run(globals).await,
         ClientCommand::Man { dir } => {
             // Waited for at the end of the runtime, so that all pages are there or none.

@@ -224,7 +224,7 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
         ];
     }
     lines.push(
-        "not restored: private IPNS keys; import them again with ipfs-kit key import".to_owned(),
+        "not restored: the private IPNS keys of single nodes; import them again with ipfs-kit key import".to_owned(),
     );
     if remote.is_some() && left.uncopied_count > 0 {
         let roots: Vec<String> = left.uncopied.iter().map(ToString::to_string).collect();

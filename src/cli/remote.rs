@@ -1,6 +1,6 @@
 //! `remote …`: storage outside the cluster.
 //!
-//! This file has the commands that configure a remote. The others are in `status`, `packs`, `import` and `export`.
+//! This file has the commands that configure a remote. The others are in its modules.
 
 use std::io::Write;
 
@@ -9,20 +9,23 @@ use ipfs_kit_core::ops::{
     Nothing, RemoteAdd, RemoteAddRequest, RemoteBackup, RemoteForget, RemoteLs, RemoteOptions,
     RemoteRequest, RemoteRm, RemoteSet, RemoteSetRequest,
 };
-use ipfs_kit_core::remote::{Remote, RemoteKind};
+use ipfs_kit_core::remote::{ENCRYPTED_SUFFIX, Remote, RemoteKind};
 use serde_json::Value;
 
 use super::args::{RemoteAddArgs, RemoteCommand, RemoteSetArgs};
 use super::error::{CliError, Done, VerbResult};
-use super::output::{Column, Show, display_millis};
+use super::output::{Column, Show, display_millis, text};
 use super::session::Session;
 
 mod bucket;
+pub(crate) mod decrypt;
 mod export;
 mod import;
+pub(crate) mod keys;
 mod packs;
 pub(crate) mod restore;
 mod status;
+mod stored;
 pub(crate) mod watch;
 
 static LIST: &[Column] = &[
@@ -32,6 +35,7 @@ static LIST: &[Column] = &[
     Column::text("ENDPOINT", "/endpoint"),
     Column::text("PREFIX", "/prefix"),
     Column::text("DEFAULT", "/policy/is_default"),
+    Column::shown("ENCRYPTED", "/prefix", Show::Custom(encrypted)),
 ];
 
 static FIELDS: &[Column] = &[
@@ -42,6 +46,7 @@ static FIELDS: &[Column] = &[
     Column::text("REGION", "/region"),
     Column::text("PREFIX", "/prefix"),
     Column::text("DEFAULT", "/policy/is_default"),
+    Column::shown("ENCRYPTED", "/prefix", Show::Custom(encrypted)),
     Column::shown("GRACE", "/policy/grace_ms", Show::Millis),
     Column::shown("ARCHIVE AFTER", "/policy/archive_after_ms", Show::Custom(archive_after)),
     Column::shown("BACKUP EVERY", "/policy/backup_every_ms", Show::Custom(backup_every)),
@@ -59,6 +64,10 @@ static BACKUP: &[Column] = &[
     Column::shown("SIZE", "/bytes", Show::Size),
     Column::text("INDEX", "/index"),
 ];
+
+fn encrypted(remote: &Value) -> String {
+    text(&text(&remote["prefix"]).ends_with(ENCRYPTED_SUFFIX).into())
+}
 
 fn archive_after(remote: &Value) -> String {
     interval(&remote["policy"]["archive_after_ms"])
@@ -95,11 +104,15 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RemoteCommand) -> 
         RemoteCommand::Reconcile(args) => packs::reconcile(session, args).await,
         RemoteCommand::Import(args) => import::run(session, args).await,
         RemoteCommand::Export(args) => export::run(session, args).await,
+        RemoteCommand::Key(command) => keys::run(session, command).await,
+        RemoteCommand::Decrypt(args) => {
+            decrypt::run(&session.globals().clone(), &mut session.out, args).await
+        }
     }
 }
 
 async fn add<W: Write>(session: &mut Session<W>, args: RemoteAddArgs) -> VerbResult {
-    let RemoteAddArgs { name, url, kind, service_did, options } = args;
+    let RemoteAddArgs { name, url, kind, service_did, encrypt, options } = args;
     let (kind, mut options) = (Some(kind.into()), RemoteOptions::from(options));
     if kind == Some(RemoteKind::S3) {
         let (endpoint, region) = ipfs_kit_remote::s3::default_location().map_err(|error| {
@@ -108,7 +121,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: RemoteAddArgs) -> VerbRes
         (options.endpoint, options.region) =
             (options.endpoint.or(endpoint), options.region.or(region));
     }
-    let request = RemoteAddRequest { name, url, kind, service_did, options };
+    let request = RemoteAddRequest { name, url, kind, service_did, encrypt, options };
     let remote = session.client.run::<RemoteAdd>(&request).await?;
     session.print(&remote, FIELDS, "/name")?;
     for line in next_steps(&remote) {

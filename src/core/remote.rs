@@ -8,6 +8,7 @@ pub use ipfs_kit_model::remote::*;
 
 pub mod catalog;
 pub mod catalogs;
+pub mod encryption;
 pub mod evidence;
 pub mod files;
 pub mod locator;

@@ -114,13 +114,15 @@ pub enum Feature {
     Hosts,
     /// There are sites, whose IPNS keys the masters hold.
     Sites,
+    /// Remotes can be encrypted.
+    EncryptedRemotes,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(15);
+    pub const KNOWN: Self = Self(16);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -162,6 +164,7 @@ impl Level {
             | Feature::PathRequests
             | Feature::Pushes => 14,
             Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
+            Feature::EncryptedRemotes => 16,
         };
         self.0 >= since
     }

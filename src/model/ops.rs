@@ -153,10 +153,10 @@ pub use rebalance::{
 pub use remotes::{
     BlockLocation, DamagedPack, FailingPin, PinArchiveRequest, ReconcileAction, RemoteAddRequest,
     RemoteBackedUp, RemoteBytes, RemoteChecked, RemoteCids, RemoteCopyInfo, RemoteCopyState,
-    RemoteList, RemoteLocations, RemoteOptions, RemotePack, RemoteProbeResult, RemoteRangeRequest,
-    RemoteReconcileRequest, RemoteReconciled, RemoteRequest, RemoteSetRequest,
-    RemoteSuspectRequest, RemoteUsage, RemoteUsageList, RemoteVerified, RemoteVerifyRequest,
-    UnknownPack,
+    RemoteKey, RemoteKeyIds, RemoteKeyList, RemoteKeyRequest, RemoteList, RemoteLocations,
+    RemoteOptions, RemotePack, RemoteProbeResult, RemoteRangeRequest, RemoteReconcileRequest,
+    RemoteReconciled, RemoteReencrypted, RemoteRequest, RemoteSetRequest, RemoteSuspectRequest,
+    RemoteUsage, RemoteUsageList, RemoteVerified, RemoteVerifyRequest, UnknownPack,
 };
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
 pub use route::{Erased, Route, StreamRoute, ToRoute, undeclared};

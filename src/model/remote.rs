@@ -6,10 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod error;
+mod key;
 pub mod marks;
 pub mod objects;
 
 pub use error::{RemoteError, RemoteFault};
+pub use key::KeyId;
 
 /// Remotes of one cluster.
 pub const REMOTES_MAX: usize = 8;
@@ -21,6 +23,8 @@ pub const TEXT_BYTES_MAX: usize = 1024;
 pub const PACK_BYTES_MIN: u64 = 4 << 10;
 /// The largest target size of a pack. A pack exceeds its target by less than one block.
 pub const PACK_BYTES_MAX: u64 = 128 << 20;
+/// Ends the prefix of an encrypted remote. A remote's prefix never changes, so neither does that.
+pub const ENCRYPTED_SUFFIX: &str = ".enc";
 
 const SECOND_MS: u64 = 1_000;
 const HOUR_MS: u64 = 3_600 * SECOND_MS;
@@ -70,7 +74,7 @@ pub struct Remote {
     pub region: Option<String>,
     /// Storacha: the DID of the service.
     pub service_did: Option<String>,
-    /// The name and a random suffix. Objects are stored below it, and pins at a pinning service have it as their name.
+    /// The name, a random suffix, and `.enc` if it is encrypted. Objects are stored below it, and pins at a pinning service have it as their name.
     pub prefix: String,
     /// How it is used.
     pub policy: RemotePolicy,
@@ -120,7 +124,8 @@ pub fn prefix(name: &str, random: [u8; 8]) -> String {
 
 /// The name of the remote that wrote below a prefix; `None` if no remote has such a prefix.
 pub fn name_in_prefix(prefix: &str) -> Option<&str> {
-    let (name, random) = prefix.rsplit_once('-')?;
+    let (name, random) =
+        prefix.strip_suffix(ENCRYPTED_SUFFIX).unwrap_or(prefix).rsplit_once('-')?;
     let is_random = random.len() == 16 && random.bytes().all(|byte| byte.is_ascii_hexdigit());
     (is_random && is_name(name)).then_some(name)
 }
@@ -151,6 +156,11 @@ fn require(holds: bool, rule: &'static str) -> Result<(), &'static str> {
 }
 
 impl Remote {
+    /// Whether its objects are encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        self.prefix.ends_with(ENCRYPTED_SUFFIX)
+    }
+
     /// Checks its form.
     ///
     /// # Errors
@@ -177,6 +187,7 @@ impl Remote {
                 "only S3 has an endpoint and a region",
             )?;
             require(policy.backup_every_ms.is_none(), "only S3 can store backups")?;
+            require(!self.is_encrypted(), "only an S3 remote can be encrypted")?;
         }
         let is_plain = |text: &str| {
             !text.is_empty()

@@ -110,9 +110,10 @@ unary! {
     names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow SiteGateway SiteLs;
     names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm
         SiteKeyExport SiteKeyImport SitePublish SiteRm SiteRollback;
-    remotes, direct: RemoteLocate RemoteLs RemoteOffer RemoteOrigins RemoteRange RemoteStatus
+    remotes, direct: RemoteKeyHeld RemoteLocate RemoteLs RemoteOffer RemoteOrigins RemoteRange RemoteStatus
         ServiceAdd ServiceLs ServicePinAdd ServicePinLs ServicePinRm ServicePinShow ServiceRm;
     remotes, queued: PinArchive PinRestore RemoteAdd RemoteBackup RemoteCheck RemoteForget RemoteProbe
+        RemoteKeyLs RemoteKeyReencrypt RemoteKeyRotate
         RemoteReads RemoteReconcile RemoteRm RemoteSet RemoteSuspect RemoteVerify;
     users, direct: ApiTokenLs AuditLs UserLs;
     users, queued: ApiTokenCreate ApiTokenRevoke ApiTokenStore UserAdd UserQuota UserRm;

@@ -13,16 +13,16 @@ use ipfs_kit_actors::ports::remote::{
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::ops::{ServicePin, ServicePinLsRequest, ServicePinPage};
 use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind};
+use ipfs_kit_core::remote::{KeyId, Remote, RemoteError, RemoteFault, RemoteKind};
 use ipfs_kit_store::disk::{Disk, DiskError, create_dir_durable, join};
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 use tokio::runtime::Handle;
-use tokio::task::JoinError;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::credentials::Credentials;
-use crate::http::endpoint_error;
+use crate::encryption::Keyring;
+use crate::http::aborted;
 use crate::pinning::Pinning;
 use crate::s3::{self, S3};
 use crate::storacha::Storacha;
@@ -60,6 +60,7 @@ struct Entry {
 #[derive(PartialEq)]
 struct Inputs {
     remote: Remote,
+    key: Option<KeyId>,
     credentials: Credentials,
     /// They follow the keys of an AWS profile too.
     s3: Option<s3::Options>,
@@ -75,14 +76,20 @@ impl Clients {
 }
 
 impl RemoteClients for Clients {
-    fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Opened> {
+    fn open<'a>(&'a self, remote: &'a Remote, key: Option<KeyId>) -> Reply<'a, Opened> {
         Box::pin(async move {
-            if let Some(client) = self.0.fresh(remote) {
+            if let Some(client) = self.0.fresh(remote, key) {
                 return Ok(client);
             }
             let (cache, remote) = (Arc::clone(&self.0), remote.clone());
-            self.0.runtime.spawn_blocking(move || cache.load(remote)).await.map_err(aborted)?
+            self.0.runtime.spawn_blocking(move || cache.load(remote, key)).await.map_err(aborted)?
         })
+    }
+
+    fn key_ids(&self, name: String) -> Reply<'_, Vec<KeyId>> {
+        let file = self.0.credentials_file.clone();
+        let load = move || Ok(Keyring::of(&Credentials::load(&file, &name)?)?.ids());
+        Box::pin(async move { self.0.runtime.spawn_blocking(load).await.map_err(aborted)? })
     }
 
     fn store_token(&self, prefix: String, token: Option<String>) -> Reply<'_, ()> {
@@ -121,17 +128,19 @@ impl Cache {
         }
     }
 
-    fn fresh(&self, remote: &Remote) -> Option<Opened> {
+    fn fresh(&self, remote: &Remote, key: Option<KeyId>) -> Option<Opened> {
         let entries = lock(&self.entries);
         let entry = entries.get(&remote.name)?;
-        let is_fresh = entry.inputs.remote == *remote && entry.loaded_at.elapsed() < RELOAD_AFTER;
+        let is_fresh = entry.inputs.remote == *remote
+            && entry.inputs.key == key
+            && entry.loaded_at.elapsed() < RELOAD_AFTER;
         is_fresh.then(|| entry.client.clone())
     }
 
     /// It blocks, on the credentials and on the machine's certificates.
-    fn load(&self, remote: Remote) -> Result<Opened, RemoteError> {
+    fn load(&self, remote: Remote, key: Option<KeyId>) -> Result<Opened, RemoteError> {
         let _loading = lock(&self.loading);
-        if let Some(client) = self.fresh(&remote) {
+        if let Some(client) = self.fresh(&remote, key) {
             return Ok(client);
         }
         let name = remote.name.clone();
@@ -148,7 +157,7 @@ impl Cache {
             .get("delegation_file")
             .and_then(|path| std::fs::metadata(path).ok()?.modified().ok());
         let s3 = if remote.kind == RemoteKind::S3 { s3::options(&credentials)? } else { None };
-        let inputs = Inputs { remote, credentials, s3, delegation_modified };
+        let inputs = Inputs { remote, key, credentials, s3, delegation_modified };
         let unchanged = lock(&self.entries)
             .get(&name)
             .filter(|entry| entry.inputs == inputs)
@@ -164,10 +173,15 @@ impl Cache {
     }
 
     fn create(&self, inputs: &Inputs) -> Result<Opened, RemoteError> {
-        let Inputs { remote, credentials, s3, .. } = inputs;
+        let Inputs { remote, key, credentials, s3, .. } = inputs;
         Ok(match remote.kind {
             RemoteKind::S3 => {
-                s3.as_ref().map(|it| S3::new(remote, it)).transpose()?.map(|it| self.spawned(it))
+                let keys =
+                    key.map(|key| Keyring::of(credentials).map(|keys| (keys, key))).transpose()?;
+                s3.as_ref()
+                    .map(|it| S3::new(remote, it, keys))
+                    .transpose()?
+                    .map(|it| self.spawned(it))
             }
             RemoteKind::Pinning => Pinning::new(remote, credentials)?.map(|it| self.spawned(it)),
             RemoteKind::Storacha => Storacha::new(remote, credentials)?.map(|it| self.spawned(it)),
@@ -182,11 +196,6 @@ impl Cache {
 /// A panic cannot leave the cache inconsistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn aborted(error: JoinError) -> RemoteError {
-    let cause = if error.is_panic() { "an internal error" } else { "the node's shutdown" };
-    endpoint_error(format!("the request was aborted by {cause}"))
 }
 
 /// Runs each request of a client as a task, which is aborted when its reply is dropped.
@@ -225,6 +234,11 @@ impl RemoteClient for Spawned {
     fn get<'a>(&'a self, object: &'a RemoteObject, range: Range<u64>) -> Reply<'a, Bytes> {
         let (client, object) = (Arc::clone(&self.client), object.clone());
         self.run(async move { client.get(&object, range).await })
+    }
+
+    fn key_of<'a>(&'a self, object: &'a RemoteObject) -> Reply<'a, KeyId> {
+        let (client, object) = (Arc::clone(&self.client), object.clone());
+        self.run(async move { client.key_of(&object).await })
     }
 
     fn list<'a>(&'a self, directory: &'a str, after: &'a str) -> Reply<'a, Vec<ListedObject>> {

@@ -25,7 +25,9 @@ pub const S3_OPTIONS: [&str; 8] = [
     "request_payer",
     "ca_bundle",
 ];
-const OTHER_KEYS: [&str; 4] = ["token", "key", "delegation", "delegation_file"];
+/// The only key that may repeat. Its values are joined with commas.
+pub(crate) const ENCRYPTION_KEY: &str = "encryption_key";
+const OTHER_KEYS: [&str; 5] = ["token", "key", "delegation", "delegation_file", ENCRYPTION_KEY];
 
 /// Secrets by their keys, such as `access_key_id` or `token`.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -67,7 +69,7 @@ impl Credentials {
         self.0.insert(key.to_owned(), value.to_owned());
     }
 
-    /// The names of the remotes that have S3 credentials in the file or in variables. It blocks.
+    /// The names of the remotes that have S3 credentials or encryption keys in the file or in variables. It blocks.
     pub fn s3_names(file: &Path) -> BTreeSet<String> {
         let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         let variables = variables.filter(|name| variable(name).is_some());
@@ -97,7 +99,7 @@ pub(crate) fn variable(name: &str) -> Option<String> {
 }
 
 fn s3_names_in(text: &str, variables: impl Iterator<Item = String>) -> BTreeSet<String> {
-    let keys = ["aws_access_key_id", "access_key_id", "auth", "profile"];
+    let keys = ["aws_access_key_id", "access_key_id", "auth", "profile", ENCRYPTION_KEY];
     let entries = ini::entries(text).unwrap_or_default();
     let in_file = entries
         .iter()
@@ -131,17 +133,23 @@ fn check_mode(mode: u32, owner: u32) -> Result<(), String> {
 /// The section of one remote. Unknown keys are ignored, because AWS's files also hold settings, but a misspelt
 /// option would silently turn encryption off.
 pub(crate) fn parse(text: &str, remote: &str) -> Result<Credentials, String> {
-    let mut values = BTreeMap::new();
+    let mut values = BTreeMap::<String, String>::new();
     for entry in ini::entries(text)?.iter().filter(|entry| entry.section == remote) {
         let is_near =
             |option: &&&str| option.len() > 10 && strsim::levenshtein(option, entry.key) <= 2;
-        if let (None, Some(option)) = (known_key(entry.key), S3_OPTIONS.iter().find(is_near)) {
+        if let (None, Some(option)) =
+            (known_key(entry.key), S3_OPTIONS.iter().chain([&ENCRYPTION_KEY]).find(is_near))
+        {
             return Err(format!(
                 "has an unknown key in line {}; did you mean {option}?",
                 entry.line
             ));
         }
-        if let Some(key) = known_key(entry.key)
+        if let (Some(ENCRYPTION_KEY), Some(keys)) =
+            (known_key(entry.key), values.get_mut(ENCRYPTION_KEY))
+        {
+            keys.extend([",", entry.value]);
+        } else if let Some(key) = known_key(entry.key)
             && values.insert(key.to_owned(), entry.value.to_owned()).is_some()
         {
             return Err(format!("repeats {key} in line {}", entry.line));

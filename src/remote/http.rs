@@ -51,6 +51,12 @@ pub(crate) fn endpoint_error(reason: impl AsRef<str>) -> RemoteError {
     RemoteError::new(RemoteFault::Endpoint, reason)
 }
 
+/// A request's task did not finish.
+pub(crate) fn aborted(error: tokio::task::JoinError) -> RemoteError {
+    let cause = if error.is_panic() { "an internal error" } else { "the node's shutdown" };
+    endpoint_error(format!("the request was aborted by {cause}"))
+}
+
 /// A request without a complete response. Only the URL's origin is named: the rest may hold a signature.
 pub(crate) fn transport_error(error: impl Into<RequestError>) -> RemoteError {
     match error.into() {

@@ -8,6 +8,7 @@
 
 mod clients;
 pub mod credentials;
+pub mod encryption;
 mod http;
 mod ini;
 mod pinning;

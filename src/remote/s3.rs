@@ -14,7 +14,7 @@ use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_adapters::http_client::Retries;
 use ipfs_kit_content::pack::PACK_BYTES_MAX;
 use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, split_s3_url};
+use ipfs_kit_core::remote::{KeyId, Remote, RemoteError, RemoteFault, split_s3_url};
 use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::path::Path;
@@ -22,10 +22,12 @@ use object_store::{Attributes, GetOptions, ObjectStore, ObjectStoreExt};
 use reqwest::StatusCode;
 
 use crate::credentials::{Credentials, variable};
+use crate::encryption::{self, HEADER_BYTES, Keyring};
 use crate::http::{endpoint_error, status_error};
 
 mod auth;
 mod connector;
+mod encrypted;
 mod environment;
 mod keys;
 mod options;
@@ -36,6 +38,7 @@ pub mod testkit;
 #[cfg(test)]
 mod tests;
 
+use encrypted::Encrypted;
 use environment::{Environment, Variables};
 pub(crate) use options::Options;
 pub use store::Store;
@@ -139,11 +142,21 @@ pub(crate) struct S3 {
     writer: Store,
     /// The URL's path and the remote's prefix, each followed by a slash.
     root: String,
+    /// `None` for a plain remote.
+    encrypted: Option<Encrypted>,
 }
 
 impl S3 {
-    /// No request is made.
-    pub(crate) fn new(remote: &Remote, options: &Options) -> Result<Self, RemoteError> {
+    /// No request is made. An encrypted remote needs its `keys`, with the ID of the current one.
+    pub(crate) fn new(
+        remote: &Remote,
+        options: &Options,
+        keys: Option<(Keyring, KeyId)>,
+    ) -> Result<Self, RemoteError> {
+        let unknown = || RemoteError::new(RemoteFault::Credentials, "its current key is not known");
+        let keys = remote.is_encrypted().then(|| keys.ok_or_else(unknown)).transpose()?;
+        let encrypted =
+            keys.map(|(keys, key)| Encrypted::new(keys, key, &remote.prefix)).transpose()?;
         if let Some(class @ ("GLACIER" | "DEEP_ARCHIVE")) = options.storage_class.as_deref() {
             let reason = format!(
                 "a remote cannot have the storage_class {class}, because its packs are read back"
@@ -159,7 +172,12 @@ impl S3 {
             options,
             Retries::Brief,
         )?;
-        Ok(Self { store, writer, root: with_slash(path) + with_slash(&remote.prefix).as_str() })
+        Ok(Self {
+            store,
+            writer,
+            root: with_slash(path) + with_slash(&remote.prefix).as_str(),
+            encrypted,
+        })
     }
 
     fn path(&self, object: &RemoteObject) -> Result<Path, RemoteError> {
@@ -168,12 +186,27 @@ impl S3 {
     }
 
     async fn read(&self, object: &RemoteObject, range: Range<u64>) -> Result<Bytes, RemoteError> {
+        let Some(encrypted) = &self.encrypted else {
+            return Ok(self.read_stored(object, range.clone(), range.end).await?.0.freeze());
+        };
+        let frames = self.read_stored(object, encryption::stored_range(&range), 0).await?;
+        encrypted.decrypt(object, frames, range).await
+    }
+
+    /// A range as it is stored, and the object's size. The object may end within the range, but not before `end_min`.
+    async fn read_stored(
+        &self,
+        object: &RemoteObject,
+        range: Range<u64>,
+        end_min: u64,
+    ) -> Result<(BytesMut, u64), RemoteError> {
         let path = self.path(object)?;
         let options = GetOptions::new().with_range(Some(range.clone()));
         let result = self.store.get_opts(&path, options).await.map_err(|it| error(&it))?;
         // object_store has checked that the range differs only if the object ends within it.
-        if result.range != range {
-            let reason = format!("the object {path} has only {} bytes", result.meta.size);
+        let (range, size) = (result.range.clone(), result.meta.size);
+        if range.end < end_min {
+            let reason = format!("the object {path} has only {size} bytes");
             return Err(RemoteError::new(RemoteFault::Corrupt, reason));
         }
         let wanted = (range.end - range.start) as usize;
@@ -186,7 +219,7 @@ impl S3 {
             }
             bytes.extend_from_slice(&chunk);
         }
-        if bytes.len() == wanted { Ok(bytes.freeze()) } else { Err(wrong_length()) }
+        if bytes.len() == wanted { Ok((bytes, size)) } else { Err(wrong_length()) }
     }
 
     async fn list_pages(
@@ -222,7 +255,12 @@ impl S3 {
                     return Err(endpoint_error("the server does not list objects in order"));
                 }
                 if name > after {
-                    listed.push(ListedObject { name: name.to_owned(), bytes: object.size });
+                    let bytes = if self.encrypted.is_some() {
+                        encryption::plain_bytes(object.size)
+                    } else {
+                        object.size
+                    };
+                    listed.push(ListedObject { name: name.to_owned(), bytes });
                 }
             }
             page_token = page.page_token.filter(|token| !token.is_empty());
@@ -284,6 +322,10 @@ impl RemoteClient for S3 {
 
     fn put<'a>(&'a self, object: &'a RemoteObject, bytes: Bytes) -> Reply<'a, Option<String>> {
         Box::pin(async move {
+            let bytes = match &self.encrypted {
+                Some(encrypted) => encrypted.encrypt(object, bytes).await?,
+                None => bytes,
+            };
             let (path, bytes) = (&self.path(object)?, &bytes);
             let put = |store: Arc<dyn ObjectStore>, attributes: Attributes| {
                 async move { store.put_opts(path, bytes.clone().into(), attributes.into()).await }
@@ -296,6 +338,13 @@ impl RemoteClient for S3 {
 
     fn get<'a>(&'a self, object: &'a RemoteObject, range: Range<u64>) -> Reply<'a, Bytes> {
         Box::pin(self.read(object, range))
+    }
+
+    fn key_of<'a>(&'a self, object: &'a RemoteObject) -> Reply<'a, KeyId> {
+        Box::pin(async move {
+            let (header, _) = self.read_stored(object, 0..HEADER_BYTES as u64, 0).await?;
+            encryption::key_of(&header).map_err(|error| error.of(&object.name))
+        })
     }
 
     fn list<'a>(&'a self, directory: &'a str, after: &'a str) -> Reply<'a, Vec<ListedObject>> {

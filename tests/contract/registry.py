@@ -13,7 +13,7 @@ NOT_DRAWN = {
         cluster.rebalance.plan cluster.token.ls deny.ls index.stats index.verify key.export key.ls name.ls node.forecast
         node.moving pin.follows pubsub.ls pubsub.peers pubsub.sub remote.ls remote.status role.advise store.ls
         store.verify swarm.peers swarm.ping user.ls deny.local.ls name.local.ls service.ls service.pin.ls
-        service.pin.show site.ls
+        service.pin.show site.ls remote.key.ls
     """,
     "it changes no claim, replica or pack": """
         alerts.silence cluster.token.revoke key.import key.rename key.rm name.rm pubsub.pub remote.check routing.provide
@@ -26,6 +26,7 @@ NOT_DRAWN = {
     "it pins content that the cluster can generate again": "index.publish",
     "it makes content unreadable on purpose": "deny.import deny.local.rm deny.stage",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
+    "it needs an encrypted remote, which remote_s3.sh tests": "remote.key.reencrypt remote.key.rotate",
     "it needs a leecher, and the clusters have none": "pin.adopt",
     "members are removed only after a drain; the simulator draws that": "node.rm",
 }

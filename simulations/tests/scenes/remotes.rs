@@ -380,7 +380,7 @@ fn adopting_a_pack_keeps_the_pin_of_a_standalone_node() {
             let objects = bucket.objects(BTreeMap::clone);
             node.operate::<ops::RemoteForget>(ops::RemoteRequest { name: old.name }).await.unwrap();
             let new = node.operate::<RemoteAdd>(request).await.unwrap();
-            let s3 = bucket.clients(host).open(&new).await.unwrap().unwrap();
+            let s3 = bucket.clients(host).open(&new, None).await.unwrap().unwrap();
             for (key, bytes) in objects {
                 let object = RemoteObject::named(key[old.prefix.len() + 1..].to_owned());
                 s3.put(&object, bytes).await.unwrap();

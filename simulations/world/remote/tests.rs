@@ -23,7 +23,7 @@ fn remote() -> Remote {
 async fn open(sim: &SimRemote, host: usize, role: Role) -> Option<Arc<dyn RemoteClient>> {
     sim.provision(HostId(host), role);
     let (clients, remote) = (sim.clients(HostId(host)), remote());
-    clients.open(&remote).await.unwrap()
+    clients.open(&remote, None).await.unwrap()
 }
 
 async fn begin() -> (SimRemote, Arc<dyn RemoteClient>, RemoteObject) {

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use ipfs_kit_core::ops::{ReconcileAction, RemoteOptions};
 use ipfs_kit_core::remote::RemoteKind;
 
-use super::remote_transfer::{RemoteExportArgs, RemoteImportArgs};
+use super::remote_transfer::{RemoteDecryptArgs, RemoteExportArgs, RemoteImportArgs};
 use super::values::{duration, millis, size};
 
 /// `remote …`
@@ -61,6 +61,36 @@ pub enum RemoteCommand {
     Import(RemoteImportArgs),
     /// Write a file or directory to a bucket as ordinary objects
     Export(RemoteExportArgs),
+    /// Generate, list and rotate the keys of encrypted remotes
+    #[command(subcommand)]
+    Key(RemoteKeyCommand),
+    /// Download the packs of an encrypted remote as plain CAR files, and its backups; needs no node
+    Decrypt(RemoteDecryptArgs),
+}
+
+/// `remote key …`
+#[derive(Debug, Subcommand)]
+pub enum RemoteKeyCommand {
+    /// Print a new key, for encryption_key in the credentials of every master; needs no node
+    Gen,
+    /// List the keys of a remote, and what still needs each
+    Ls {
+        /// Name of the remote
+        name: String,
+    },
+    /// Encrypt new objects with another key, which every master must have
+    Rotate {
+        /// Name of the remote
+        name: String,
+        /// ID of the key: the 16 digits that it begins with
+        #[arg(value_name = "KEY_ID")]
+        key: String,
+    },
+    /// Replace the packs that have an earlier key, in the background
+    Reencrypt {
+        /// Name of the remote
+        name: String,
+    },
 }
 
 /// Arguments of `remote add`.
@@ -76,6 +106,9 @@ pub struct RemoteAddArgs {
     /// DID of the Storacha service
     #[arg(long, value_name = "DID")]
     pub service_did: Option<String>,
+    /// Encrypt every object of an S3 remote, with the encryption_key in the masters' credentials
+    #[arg(long)]
+    pub encrypt: bool,
     /// What differs from the defaults
     #[command(flatten)]
     pub options: RemoteOptionArgs,

@@ -1,5 +1,6 @@
-//! Arguments of `remote import` and `remote export`.
+//! Arguments of `remote import`, `remote export` and `remote decrypt`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -83,4 +84,21 @@ pub struct RemoteExportArgs {
     /// Replace objects that were not exported from the same content
     #[arg(long)]
     pub overwrite: bool,
+}
+
+/// Arguments of `remote decrypt`.
+#[derive(Clone, Debug, Args)]
+pub struct RemoteDecryptArgs {
+    /// URL that was given to remote add
+    #[arg(value_name = "s3://BUCKET[/PATH]")]
+    pub url: String,
+    /// Directory to write to; files that it has already are skipped
+    #[arg(long, value_name = "DIRECTORY")]
+    pub to: PathBuf,
+    /// Access to the bucket
+    #[command(flatten)]
+    pub bucket: BucketArgs,
+    /// Prefix of the remote below the URL, if there are several
+    #[arg(long)]
+    pub prefix: Option<String>,
 }

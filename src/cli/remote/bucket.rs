@@ -12,6 +12,7 @@ use ipfs_kit_core::ops::ByteRange;
 use ipfs_kit_core::remote::marks::NO_REMOTE;
 use ipfs_kit_core::remote::{RemoteError, RemoteFault, is_http_url, is_name, split_s3_url};
 use ipfs_kit_remote::credentials::Credentials;
+use ipfs_kit_remote::encryption::Keyring;
 use ipfs_kit_remote::s3;
 use object_store::path::Path;
 use object_store::{GetOptions, GetResult};
@@ -68,6 +69,8 @@ pub(super) struct Bucket {
     pub(super) store: s3::Store,
     /// What the user has named.
     pub(super) location: Location,
+    /// The encryption keys beside the credentials. Import and export do not use them.
+    pub(super) keys: Keyring,
 }
 
 impl Bucket {
@@ -106,7 +109,11 @@ impl Bucket {
             s3::open(&location.bucket, endpoint.as_deref(), region.as_deref(), &credentials)
                 .map_err(failed)?;
         store.on_retry(|error| say(&format!("warning: {error}; retrying")));
-        Ok(Self { store, location })
+        let keys = Keyring::of(&credentials).map_err(|error| {
+            CliError::new(Code::Config, error.reason)
+                .hint(format!("correct it in the credentials of [{name}]"))
+        })?;
+        Ok(Self { store, location, keys })
     }
 
     /// An object's size and attributes; `None` if it does not exist.

@@ -15,6 +15,7 @@ use super::bucket::{Bucket, Location, read_file, with_left_out};
 use crate::args::RemoteExportArgs;
 use crate::error::{CliError, Done, VerbResult};
 use crate::output::{Column, Show};
+use crate::plain::say;
 use crate::progress::Progress;
 use crate::session::Session;
 use upload::{Outcome, Uploader};
@@ -49,6 +50,11 @@ struct Report {
 pub async fn run<W: Write>(session: &mut Session<W>, args: RemoteExportArgs) -> VerbResult {
     let location = Location::parse(&args.url)?;
     let bucket = Bucket::open(session.settings(), location, &args.bucket)?;
+    if !bucket.keys.ids().is_empty() {
+        say(
+            "warning: exported objects are not encrypted, although the credentials have an encryption key",
+        );
+    }
     let is_directory = args.url.ends_with('/') || bucket.location.path.is_root();
     let prefix = bucket.location.path.clone();
     let mut walk = Walk::new(session.client.clone(), &args.path, prefix, is_directory).await?;

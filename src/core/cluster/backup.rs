@@ -1,7 +1,8 @@
 //! A backup: the replicated state in a file, for the day on which no master is left.
 //!
 //! A line with the format's version, the state as checkpoints have it, and a hash of both. What would be of use to
-//! nobody, or to a thief only, is not in it: join tokens, the keys of sites, and the memory of requests. Nor are blocks.
+//! nobody, or to a thief only, is not in it: join tokens and the memory of requests. Nor are blocks, or the keys of
+//! sites unless it will be encrypted.
 
 use serde::Serialize;
 
@@ -57,8 +58,13 @@ pub struct Summary {
 
 /// The file of a state.
 pub fn write(state: Snapshot) -> Vec<u8> {
+    write_with_site_keys(state.without_site_keys())
+}
+
+/// The file of a state, which must only be stored encrypted.
+pub fn write_with_site_keys(state: Snapshot) -> Vec<u8> {
     let mut bytes = HEAD.to_vec();
-    let Ok(()) = state.without_secrets().save(|piece| {
+    let Ok(()) = state.without_tokens().save(|piece| {
         bytes.extend_from_slice(piece);
         Ok::<(), std::convert::Infallible>(())
     });

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::evidence::Evidence;
 use super::objects::{Blob, PackId, RemoteObject};
-use super::{Remote, RemoteKind};
+use super::{KeyId, Remote, RemoteKind};
 use crate::cow::CowMap;
 use crate::id::Cid;
 use crate::ops::{RemoteCopyInfo, RemoteCopyState, RemoteUsage};
@@ -28,7 +28,7 @@ pub const COPY_PACKS_MAX: usize = 50_000;
 pub enum PackState {
     /// It was read back intact. Only such packs take the place of an upload.
     Stored,
-    /// Little of it is used, so the pins that use it are uploaded again.
+    /// Little of it is used, or it has an earlier key, so the pins that use it are uploaded again.
     Sparse,
     /// It is missing or corrupt, so the pins that use it are uploaded again. Some blocks may still be readable.
     Damaged,
@@ -54,7 +54,7 @@ pub struct PackFiles {
     pub index_bytes: u64,
     /// The BLAKE3 of its index, which decides what is not uploaded again.
     pub index_hash: [u8; 32],
-    /// For Storacha, the pack and then the index; otherwise empty.
+    /// For Storacha and encrypted remotes, the pack and then the index; otherwise empty.
     pub blobs: Vec<Blob>,
 }
 
@@ -67,6 +67,12 @@ impl PackFiles {
     /// Its index as an object.
     pub fn index(&self, id: PackId) -> RemoteObject {
         RemoteObject { name: id.index_name(), blob: self.blobs.get(1).cloned() }
+    }
+
+    /// The keys that encrypt it and its index, each once.
+    pub fn keys(&self) -> impl Iterator<Item = KeyId> + use<> {
+        let [pack, index] = [0, 1].map(|at| self.blobs.get(at).and_then(Blob::key));
+        pack.into_iter().chain(index.filter(|_| index != pack))
     }
 }
 

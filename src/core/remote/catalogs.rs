@@ -129,13 +129,22 @@ impl Catalogs {
     /// Why not.
     pub fn judge(&self, op: &RemoteOp) -> Result<(), Refusal> {
         match op {
-            RemoteOp::Add(remote) if self.by_name.contains_key(&remote.name) => {
+            RemoteOp::Add(remote) | RemoteOp::AddEncrypted(remote, _)
+                if self.by_name.contains_key(&remote.name) =>
+            {
                 Err(conflict(format!("there is already a remote named {}", remote.name)))
             }
-            RemoteOp::Add(_) if self.by_name.len() >= REMOTES_MAX => {
+            RemoteOp::Add(_) | RemoteOp::AddEncrypted(..) if self.by_name.len() >= REMOTES_MAX => {
                 Err(conflict(format!("there can be at most {REMOTES_MAX} remotes")))
             }
-            RemoteOp::Add(remote) => remote.check().map_err(conflict),
+            RemoteOp::Add(remote) | RemoteOp::AddEncrypted(remote, _)
+                if remote.is_encrypted() != matches!(op, RemoteOp::AddEncrypted(..)) =>
+            {
+                Err(conflict("a remote has a key if and only if it is encrypted"))
+            }
+            RemoteOp::Add(remote) | RemoteOp::AddEncrypted(remote, _) => {
+                remote.check().map_err(conflict)
+            }
             RemoteOp::Set(remote) => {
                 self.with_prefix(&remote.prefix)?;
                 remote.check().map_err(conflict)
@@ -170,7 +179,7 @@ impl Catalogs {
     /// Applies a command that was judged, but changes no claim. The caller then notes the pins that it concerns.
     pub fn apply(&mut self, op: &RemoteOp, now_ms: u64) {
         match op {
-            RemoteOp::Add(remote) => {
+            RemoteOp::Add(remote) | RemoteOp::AddEncrypted(remote, _) => {
                 self.by_name.insert(remote.name.clone(), Catalog::new(remote.clone()));
             }
             RemoteOp::Set(remote) => {

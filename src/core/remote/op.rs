@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Remote;
 use super::catalog::CatalogStep;
+use super::encryption::Encryption;
 use super::evidence::PackCheck;
 use super::objects::Marker;
 use crate::id::Cid;
@@ -33,13 +34,17 @@ pub enum RemoteOp {
     DetachChecked(String, Vec<Cid>, PackCheck),
     /// Changes what a remote has of the mutable files.
     Files(String, FilesStep),
+    /// Adds an encrypted remote.
+    AddEncrypted(Remote, Encryption),
 }
 
 impl RemoteOp {
     /// What it does, in a few words.
     pub fn in_words(&self) -> String {
         match self {
-            Self::Add(remote) => format!("add the remote {}", remote.prefix),
+            Self::Add(remote) | Self::AddEncrypted(remote, _) => {
+                format!("add the remote {}", remote.prefix)
+            }
             Self::Set(remote) => format!("change the remote {}", remote.prefix),
             Self::Release(roots, _) => format!("release {} roots with checked copies", roots.len()),
             Self::Detach(remote, roots) | Self::DetachChecked(remote, roots, _) => {

@@ -20,6 +20,7 @@ use crate::pin::ReplicaState;
 use crate::setting::Setting;
 use crate::state::ClusterState;
 
+mod encryption;
 mod release;
 
 const GRACE_MS: u64 = 10_000;

@@ -18,7 +18,9 @@ use crate::level::Level;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{Pin, SharedPin};
 use crate::rebalance::rows::RebalanceStep;
+use crate::records::TableId;
 use crate::setting::Setting;
+use crate::site::Site;
 
 #[cfg(test)]
 mod tests;
@@ -43,7 +45,7 @@ pub struct LeftBehind {
     pub uncopied_count: u64,
     /// The namespaces of mutable files.
     pub files: Vec<RestoredFiles>,
-    /// The sites, whose keys have to be imported.
+    /// The sites whose keys have to be imported.
     pub sites: Vec<String>,
     /// By namespace, the roots that a standalone node had in place of the backup's. They are pinned. Those of
     /// earlier restores are named `NAMESPACE@EPOCH`.
@@ -207,7 +209,11 @@ impl ClusterState {
             files: self.restored_files(),
             sites: self
                 .records()
-                .after(crate::records::TableId::SITES, "")
+                .after(TableId::SITES, "")
+                .filter(|row| {
+                    let key = |site: Site| self.records().get(TableId::SITE_KEYS, &site.id);
+                    Site::decode(row).and_then(key).is_none()
+                })
                 .map(|row| row.key.clone())
                 .collect(),
             ..LeftBehind::default()

@@ -112,14 +112,20 @@ impl Snapshot {
         self.0.save(sink)
     }
 
-    /// The same without join tokens, the keys of sites and the memory of requests.
+    /// The same without the keys of sites.
     #[must_use]
-    pub fn without_secrets(mut self) -> Self {
+    pub fn without_site_keys(mut self) -> Self {
         let keys = self.0.records().after(TableId::SITE_KEYS, "");
         for key in Vec::from_iter(keys.map(|row| row.key.clone())) {
             // Removals are never refused.
             let _ = self.0.remove_record(TableId::SITE_KEYS, key, &mut Vec::new());
         }
+        self
+    }
+
+    /// The same without join tokens and the memory of requests.
+    #[must_use]
+    pub fn without_tokens(self) -> Self {
         let (tokens, shared_tokens, windows) = Default::default();
         Self(ClusterState { tokens, shared_tokens, windows, ..self.0 })
     }

@@ -19,6 +19,7 @@ use crate::pin::{Pin, PinSpec, SharedPin};
 use crate::records::{TableId, Write};
 use crate::remote::catalog::{Catalog, CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts};
+use crate::remote::encryption::Encryption;
 use crate::remote::evidence::Evidence;
 use crate::remote::op::RemoteOp;
 use crate::remote::{Remote, marks, upkeep};
@@ -129,7 +130,12 @@ impl ClusterState {
                     "not all members support checked copies yet; upgrade them first".into(),
                 ))
             }
-            RemoteOp::Add(remote) | RemoteOp::Set(remote) => {
+            RemoteOp::AddEncrypted(..) if !self.level().has(Feature::EncryptedRemotes) => {
+                Err(conflict(
+                    "not all members support encrypted remotes yet; upgrade them first".into(),
+                ))
+            }
+            RemoteOp::Add(remote) | RemoteOp::AddEncrypted(remote, _) | RemoteOp::Set(remote) => {
                 self.plan_records(TableId::REMOTES, &row(&remote.name, Some(remote))).map(drop)
             }
             RemoteOp::Detach(prefix, roots) | RemoteOp::DetachChecked(prefix, roots, _) => {
@@ -180,11 +186,20 @@ impl ClusterState {
             RemoteOp::Add(remote) | RemoteOp::Set(remote) => {
                 self.write_records(TableId::REMOTES, &row(&remote.name, Some(remote)), out)?;
             }
+            RemoteOp::AddEncrypted(remote, encryption) => {
+                let write = Encryption::write(Some(encryption), &remote.prefix, None);
+                self.write_records(TableId::REMOTE_ENCRYPTION, &[write], out)?;
+                self.write_records(TableId::REMOTES, &row(&remote.name, Some(remote)), out)?;
+            }
             RemoteOp::Files(prefix, step) => {
                 self.step_files(&remote(self, prefix)?, step, out)?;
             }
             RemoteOp::Remove(prefix) => {
                 self.uncover_files(&remote(self, prefix)?, out)?;
+                if remote(self, prefix)?.is_encrypted() {
+                    let write = Encryption::write(None, prefix, None);
+                    self.write_records(TableId::REMOTE_ENCRYPTION, &[write], out)?;
+                }
                 self.write_records(TableId::REMOTES, &row(&remote(self, prefix)?.name, None), out)?;
             }
             RemoteOp::Detach(prefix, roots) | RemoteOp::DetachChecked(prefix, roots, _) => {
@@ -205,7 +220,7 @@ impl ClusterState {
             RemoteOp::Step(..) => {}
         }
         self.remotes.apply(op, self.clock_ms);
-        if matches!(op, RemoteOp::Add(_)) {
+        if matches!(op, RemoteOp::Add(_) | RemoteOp::AddEncrypted(..)) {
             // Older metadata may name it already, and a master that loads this state must derive the same.
             self.derive_remotes();
         }

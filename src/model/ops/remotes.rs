@@ -6,9 +6,10 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::later;
 use crate::id::{Cid, NodeId};
 use crate::remote::objects::{PackId, RemoteObject};
-use crate::remote::{Remote, RemoteError, RemoteKind};
+use crate::remote::{KeyId, Remote, RemoteError, RemoteKind};
 
 /// A new remote.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -24,6 +25,9 @@ pub struct RemoteAddRequest {
     /// Storacha: the DID of the service.
     #[serde(default)]
     pub service_did: Option<String>,
+    /// S3: encrypt every object, with the first `encryption_key` in the masters' credentials.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub encrypt: bool,
     /// What differs from the defaults.
     #[serde(default)]
     pub options: RemoteOptions,
@@ -267,6 +271,58 @@ pub struct RemoteBackedUp {
     pub bytes: u64,
     /// The log index that it covers.
     pub index: u64,
+}
+
+/// A key of an encrypted remote.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RemoteKeyRequest {
+    /// The remote's name.
+    pub name: String,
+    /// The key's ID, never the key itself.
+    pub key: KeyId,
+}
+
+/// The encryption keys that one node has for a remote.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RemoteKeyIds {
+    /// In the order of its credentials.
+    pub ids: Vec<KeyId>,
+    /// Why its credentials cannot be read.
+    pub error: Option<RemoteError>,
+}
+
+/// An encryption key, and the objects that it encrypts.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RemoteKey {
+    /// The digits that the key begins with.
+    pub id: KeyId,
+    /// Whether new objects are encrypted with it.
+    pub is_current: bool,
+    /// Whether it is current or encrypts any object. Otherwise it can be removed from the credentials.
+    pub is_needed: bool,
+    /// Packs, including unused ones that wait for their deletion.
+    pub packs: u64,
+    /// Backups of the cluster state.
+    pub backups: u64,
+    /// Objects that record a root of mutable files.
+    pub markers: u64,
+}
+
+/// The keys that a remote needs, and those in the leader's credentials.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RemoteKeyList {
+    /// By ID.
+    pub items: Vec<RemoteKey>,
+}
+
+/// What had an earlier key.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RemoteReencrypted {
+    /// Packs that will be replaced in the background.
+    pub packs: u64,
+    /// Markers of mutable files that were rewritten.
+    pub markers: u64,
 }
 
 /// A pin to archive.

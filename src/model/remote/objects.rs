@@ -5,6 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::KeyId;
 use crate::id::Cid;
 
 /// The directory of the packs.
@@ -55,13 +56,25 @@ pub fn backup_time_ms(name: &str) -> Option<u64> {
     digits.parse().ok().filter(|at_ms| backup_name(*at_ms) == name)
 }
 
-/// How a remote that addresses objects by their content knows one.
+/// What it takes to read an object besides its name: its address on Storacha, or its key on an encrypted remote.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Blob {
-    /// The SHA2-256 of its bytes.
+    /// Storacha: the SHA2-256 of its bytes.
     pub digest: [u8; 32],
-    /// Where it can be read; empty until it is stored.
+    /// Storacha: where it can be read, or empty until it is stored. Encrypted remote: the ID of its key.
     pub url: String,
+}
+
+impl Blob {
+    /// That of an object which this key encrypts.
+    pub fn encrypted(key: KeyId) -> Self {
+        Self { digest: [0; 32], url: key.to_string() }
+    }
+
+    /// The key, if it is of an encrypted object.
+    pub fn key(&self) -> Option<KeyId> {
+        self.url.parse().ok()
+    }
 }
 
 /// An object on a remote.
@@ -69,7 +82,7 @@ pub struct Blob {
 pub struct RemoteObject {
     /// Its name below the remote's prefix.
     pub name: String,
-    /// Only for Storacha.
+    /// Only for Storacha, and for the packs and indexes of an encrypted remote.
     pub blob: Option<Blob>,
 }
 
@@ -77,6 +90,11 @@ impl RemoteObject {
     /// An object that its name identifies.
     pub fn named(name: String) -> Self {
         Self { name, blob: None }
+    }
+
+    /// The key that the catalog records for it.
+    pub fn key(&self) -> Option<KeyId> {
+        self.blob.as_ref()?.key()
     }
 }
 

@@ -45,8 +45,10 @@ impl TableId {
     pub const RETIRED: Self = Self(21);
     /// Sites by name.
     pub const SITES: Self = Self(22);
-    /// The private keys of sites, by IPNS name. Backups omit them.
+    /// The private keys of sites, by IPNS name. Only encrypted backups have them.
     pub const SITE_KEYS: Self = Self(23);
+    /// The ID of each encrypted remote's current key, by its prefix.
+    pub const REMOTE_ENCRYPTION: Self = Self(30);
 
     /// Whether members other than masters need its rows.
     pub fn is_in_views(self) -> bool {

@@ -36,19 +36,19 @@ async fn a_client_is_replaced_when_its_remote_or_credentials_change() {
         prefix: "unit-test-0000000000000000".to_owned(),
         policy: RemotePolicy::of(RemoteKind::Pinning),
     };
-    assert!(clients.open(&remote).await.unwrap().is_none());
+    assert!(clients.open(&remote, None).await.unwrap().is_none());
     let open_with = async |token: &str, remote: &Remote| {
         std::fs::write(&file, format!("[unit-test]\ntoken = {token}\n")).unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).unwrap();
         tokio::time::advance(RELOAD_AFTER).await;
-        clients.open(remote).await.unwrap().unwrap()
+        clients.open(remote, None).await.unwrap().unwrap()
     };
     let first = open_with("a", &remote).await;
     assert!(Arc::ptr_eq(&first, &open_with("a", &remote).await));
     let second = open_with("b", &remote).await;
     assert!(!Arc::ptr_eq(&first, &second));
     remote.url.push('b');
-    assert!(!Arc::ptr_eq(&second, &clients.open(&remote).await.unwrap().unwrap()));
+    assert!(!Arc::ptr_eq(&second, &clients.open(&remote, None).await.unwrap().unwrap()));
 }
 
 #[tokio::test]

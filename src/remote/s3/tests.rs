@@ -10,6 +10,7 @@ use ipfs_kit_core::remote::{RemoteKind, RemotePolicy};
 
 use super::*;
 
+mod encrypted;
 mod errors;
 mod objects;
 mod options;
@@ -59,6 +60,10 @@ impl Server {
     }
 
     fn client(&self) -> S3 {
+        self.client_with("cold-0000000000000000", None).unwrap()
+    }
+
+    fn client_with(&self, prefix: &str, keys: Option<(Keyring, KeyId)>) -> Result<S3, RemoteError> {
         let remote = Remote {
             name: "cold".to_owned(),
             kind: RemoteKind::S3,
@@ -66,10 +71,10 @@ impl Server {
             endpoint: Some(format!("{}/", self.url)),
             region: None,
             service_did: None,
-            prefix: "cold-0000000000000000".to_owned(),
+            prefix: prefix.to_owned(),
             policy: RemotePolicy::of(RemoteKind::S3),
         };
-        S3::new(&remote, &super::options(&credentials()).unwrap().unwrap()).unwrap()
+        S3::new(&remote, &super::options(&credentials()).unwrap().unwrap(), keys)
     }
 
     fn requests(&self) -> Vec<Received> {

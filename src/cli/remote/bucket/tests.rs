@@ -8,7 +8,8 @@ use super::*;
 /// A bucket at `url` that has these objects, by their full keys.
 pub(in crate::remote) async fn bucket_with(url: &str, objects: &[(&str, &str)]) -> Bucket {
     let store = s3::Store::of(std::sync::Arc::new(InMemory::new()));
-    let bucket = Bucket { store, location: Location::parse(url).unwrap() };
+    let bucket =
+        Bucket { store, location: Location::parse(url).unwrap(), keys: Keyring::default() };
     for (key, content) in objects {
         put(&bucket, key, content.as_bytes()).await;
     }

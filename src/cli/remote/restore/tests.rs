@@ -1,7 +1,9 @@
 //! Tests of the search for a backup, against a bucket in memory.
 
 use super::*;
+use crate::remote::bucket::Bucket;
 use crate::remote::bucket::tests::{bucket_with, put};
+use crate::remote::stored::find_prefix;
 
 const PREFIX: &str = "cold-0123456789abcdef";
 
@@ -13,6 +15,14 @@ async fn with_backups() -> Bucket {
         ("path/photos/a.jpg", "other"),
     ];
     bucket_with("s3://b/path", &objects).await
+}
+
+async fn stored(prefix: &str) -> StoredRemote {
+    StoredRemote {
+        bucket: with_backups().await,
+        prefix: prefix.to_owned(),
+        name: "cold".to_owned(),
+    }
 }
 
 #[tokio::test]
@@ -28,7 +38,7 @@ async fn exactly_one_prefix_is_needed() {
 
 #[tokio::test]
 async fn the_newest_backup_is_the_default_and_older_ones_are_named() {
-    let backup = fetch(&with_backups().await, PREFIX, "cold", None).await.unwrap();
+    let backup = fetch(&stored(PREFIX).await, None).await.unwrap();
     assert_eq!(backup.bytes, "new");
     assert_eq!(backup.url, format!("s3://b/path/{PREFIX}/backups/0000000000000010.backup"));
     assert!(backup.hint.ends_with(": 0000000000000009.backup"), "{}", backup.hint);
@@ -36,12 +46,12 @@ async fn the_newest_backup_is_the_default_and_older_ones_are_named() {
 
 #[tokio::test]
 async fn a_backup_is_selected_by_name() {
-    let bucket = with_backups().await;
+    let remote = stored(PREFIX).await;
     for name in ["0000000000000009.backup", "backups/0000000000000009.backup"] {
-        assert_eq!(fetch(&bucket, PREFIX, "cold", Some(name)).await.unwrap().bytes, "old");
+        assert_eq!(fetch(&remote, Some(name)).await.unwrap().bytes, "old");
     }
-    let unknown = fetch(&bucket, PREFIX, "cold", Some("notes.txt")).await;
+    let unknown = fetch(&remote, Some("notes.txt")).await;
     assert_eq!(unknown.unwrap_err().code(), Code::NotFound);
-    let absent = fetch(&bucket, "warm-00000000000000ff", "warm", None).await;
+    let absent = fetch(&stored("warm-00000000000000ff").await, None).await;
     assert_eq!(absent.unwrap_err().code(), Code::NotFound);
 }

@@ -23,6 +23,18 @@ macro_rules! rows {
                 /// remove a remote as `remote.rm` does, without looking for packs from after a restored backup
                 RemoteForget = "remote.forget" [Everyone, Node, Leader] Admin + Audited:
                     RemoteRequest => Remote, REMOTE;
+                /// list the IDs of the encryption keys that one member has for a remote
+                RemoteKeyHeld = "remote.key.held" [Everyone, Cluster, Any, Internal]:
+                    RemoteRequest => RemoteKeyIds, REMOTE;
+                /// list the keys of an encrypted remote, and what still needs each
+                RemoteKeyLs = "remote.key.ls" [Everyone, Node, Leader] Admin:
+                    RemoteRequest => RemoteKeyList, REMOTE;
+                /// replace the packs and markers that have an earlier key
+                RemoteKeyReencrypt = "remote.key.reencrypt" [Everyone, Node, Leader] Admin + External:
+                    RemoteRequest => RemoteReencrypted, REMOTE;
+                /// encrypt new objects with another key, which every master must have
+                RemoteKeyRotate = "remote.key.rotate" [Everyone, Node, Leader] Admin + Audited:
+                    RemoteKeyRequest => RemoteKeyRequest, r#"{"name":"offsite","key":"0123456789abcdef"}"#;
                 /// find blocks in the packs of the remotes
                 RemoteLocate = "remote.locate" [Everyone, Node, AnyMaster, Internal]:
                     RemoteCids => RemoteLocations, r#"{"cids":[]}"#;

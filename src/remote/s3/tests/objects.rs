@@ -3,7 +3,7 @@
 use super::*;
 
 /// A bucket that holds one object, and denies the requests with one method.
-async fn bucket(denied: &'static str) -> Server {
+pub(super) async fn bucket(denied: &'static str) -> Server {
     let mut stored: Option<(String, Bytes)> = None;
     Server::start(move |request| match request.method.as_str() {
         method if method == denied => response(403, &[], error_body("AccessDenied", "No.")),
@@ -40,7 +40,7 @@ fn range_of(request: &Received, bytes: &Bytes) -> Response {
     response(206, &[("content-range", range.as_str())], bytes.slice(first..=last))
 }
 
-fn methods(server: &Server) -> Vec<String> {
+pub(super) fn methods(server: &Server) -> Vec<String> {
     server.requests().into_iter().map(|request| request.method).collect()
 }
 
