@@ -26,13 +26,16 @@ def peak_memory(node: Member) -> str:
     return f"{int(kib) / KIB:.0f} MiB"
 
 
-def start(site: Site, endpoint: str) -> Member:
+def start(site: Site, endpoint: str, is_encrypted: bool = False) -> Member:
     """Replaces the nodes by one master, whose remote has the default options."""
     for member in site.running():
         member.destroy()
     master = site.master().up()
     master.timeout_seconds = STEP_SECONDS_MAX
-    master.run("remote", "add", REMOTE, URL, "--endpoint", endpoint, "--region", REGION)
+    if is_encrypted:
+        master.set_credentials({REMOTE: site.server.key}, [master.text("remote", "key", "gen")])
+    options = ["--encrypt"] if is_encrypted else []
+    master.run("remote", "add", REMOTE, URL, "--endpoint", endpoint, "--region", REGION, *options)
     return master
 
 
@@ -112,10 +115,36 @@ def large_file(site: Site, mib: int) -> Iterator[Row]:
     file.unlink()
 
 
+def encryption(site: Site, mib: int) -> Iterator[Row]:
+    file = site.network.path()
+    with file.open("wb") as output:
+        output.writelines(os.urandom(MIB) for _ in range(mib))
+    rounds: dict[bool, list[tuple[float, float]]] = {False: [], True: []}
+    # Each kind runs early and late, so that a filling bucket favours neither.
+    for is_encrypted in False, True, True, False:
+        master = start(site, site.server.url, is_encrypted)
+        cid = master.add(file, "--name", "large")
+        started = time.monotonic()
+        master.run("pin", "add", cid, "--name", "large", "--remote", REMOTE)
+        master.wait_until_stored(cid)
+        upload = time.monotonic() - started
+        archive(site, master, cid)
+        rounds[is_encrypted].append((upload, seconds(master, "cat", cid)))
+        site.evict()
+        site.assert_content(master, cid, file)
+    for at, what in enumerate(("upload and verification", "sequential read")):
+        plain, encrypted = (min(times[at] for times in rounds[kind]) for kind in (False, True))
+        yield f"Encrypted {what} of {mib} MiB", f"{mib / encrypted:.0f} MiB/s", ""
+        yield "  plain", f"{mib / plain:.0f} MiB/s", ""
+        yield "  ratio", f"{plain / encrypted:.2f}", "at least 0.9"
+    file.unlink()
+
+
 def benchmark(site: Site) -> None:
     options = site.network.options
     assert options.files >= 1000 and min(options.sizes) >= 4, "it takes at least 1,000 files and 4 MiB"
     parts = {"small_files": small_files(site)} | {f"large_file_{mib}": large_file(site, mib) for mib in options.sizes}
+    parts["encryption"] = encryption(site, max(options.sizes))
     selected = [rows for name, rows in parts.items() if options.only.search(name)]
     assert selected, "no measurement is selected"
     print(f"{'Measurement':62}{'Result':>12}  Target")

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from pathlib import Path
@@ -70,13 +70,13 @@ class Member(IpfsKit):
         """Runs a command that must fail."""
         return json.loads(self.error("--output", "json", *arguments).splitlines()[-1])["error"]["code"]
 
-    def set_credentials(self, keys: dict[str, Key]) -> None:
-        """`keys` has the key of each remote, by its name."""
+    def set_credentials(self, keys: dict[str, Key], encryption_keys: Iterable[str] = ()) -> None:
+        """`keys` has the key of each remote, by its name. The last one gets the encryption keys."""
         self.credentials_file.touch(0o600)
         sections = (
             f"[{name}]\naccess_key_id = {it.id}\nsecret_access_key = {it.secret}\n" for name, it in keys.items()
         )
-        self.credentials_file.write_text("\n".join(sections))
+        self.credentials_file.write_text("\n".join([*sections, *(f"encryption_key = {it}" for it in encryption_keys)]))
 
     def destroy(self) -> None:
         self.kill()

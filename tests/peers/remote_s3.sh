@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests S3 remotes against a real server: archiving, reading, repair, deletion, restoring a cluster from the bucket,
-# import and export. A proxy counts requests and injects faults. All traffic stays on loopback.
+# encryption, import and export. A proxy counts requests and injects faults. All traffic stays on loopback.
 #
 # Usage: tests/peers/remote_s3.sh --program FILE [--server garage|seaweedfs] [--rounds N] [--only PATTERN]
 #

@@ -5,6 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import remote_s3_encrypted
 import remote_s3_faults
 import remote_s3_losses
 from harness.runner import run
@@ -314,6 +315,7 @@ CASES = [
     a_standalone_node_continues_after_a_restart,
     a_standalone_node_archives_and_backs_up,
     restored_files_are_fetched_before_a_cluster_is_founded,
+    *remote_s3_encrypted.CASES,
     *remote_s3_faults.CASES,
     *remote_s3_losses.CASES,
 ]

@@ -3,6 +3,7 @@ loss of every node."""
 
 import json
 import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -67,10 +68,10 @@ def repair(site: Site, master: Member, holder: Member, cid: str, file: Path) -> 
         site.assert_content(master, cid, file)
 
 
-def import_into_kubo(site: Site, packs: dict[str, int], content: dict[str, Path]) -> None:
+def import_into_kubo(site: Site, packs: Iterable[bytes], content: dict[str, Path]) -> None:
     kubo = site.network.keep(KuboPeer(site.network.options.kubo, site.network.path()))
-    for name in packs:
-        kubo.run("--offline", "dag", "import", stdin=site.bucket.get(site.prefix + name))
+    for pack in packs:
+        kubo.run("--offline", "dag", "import", stdin=pack)
     for cid, expected in content.items():
         actual = site.network.path()
         kubo.run("--offline", "get", cid, "--output", actual)
@@ -121,7 +122,7 @@ def lifecycle(site: Site) -> None:
 
     read_archived(site, tree_cid, tree)
     repair(site, master, restore_pin(site, master, file_cid, file), file_cid, file)
-    import_into_kubo(site, packs, content)
+    import_into_kubo(site, (site.bucket.get(site.prefix + name) for name in packs), content)
     unpin(site, master, packs)
 
     name = publish(master, tree_cid)
