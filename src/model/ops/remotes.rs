@@ -26,7 +26,8 @@ pub struct RemoteAddRequest {
     #[serde(default)]
     pub service_did: Option<String>,
     /// S3: encrypt every object, with the first `encryption_key` in the masters' credentials.
-    #[serde(default, skip_serializing_if = "later::is_default")]
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
     pub encrypt: bool,
     /// What differs from the defaults.
     #[serde(default)]
