@@ -118,6 +118,8 @@ pub enum Feature {
     Delegation,
     /// There is private content, and links that share it.
     Private,
+    /// Remotes can be encrypted.
+    EncryptedRemotes,
 }
 
 impl Level {
@@ -166,7 +168,7 @@ impl Level {
             | Feature::PathRequests
             | Feature::Pushes => 14,
             Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
-            Feature::Delegation | Feature::Private => 16,
+            Feature::Delegation | Feature::Private | Feature::EncryptedRemotes => 16,
         };
         self.0 >= since
     }
