@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader};
+use ipfs_kit_actors::content::ipfs::read::{Access, Blocks, DagReader};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid as BlockCid, Codec};
@@ -182,6 +182,7 @@ impl<'a> Packer<'a> {
             tiers,
             purpose: Purpose::Warm,
             farthest: Tier::Members,
+            access: Access::within(root.audience()),
         };
         let (ctx, remote, memory) =
             (Arc::clone(&self.service.ctx), self.remote.clone(), Arc::clone(&self.memory));

@@ -20,6 +20,7 @@ use ipfs_kit_core::remote::op::FilesStep;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, marks};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::content::content_stat;
+use ipfs_kit_handlers::private::register;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
@@ -183,6 +184,7 @@ async fn adopt_files(
 ) -> Result<(), Failure> {
     let consensus = service.ctx.consensus();
     for marker in markers {
+        register(&service.ctx, marker.root.audience(), service.ctx.local_caller()).await?;
         let may_adopt = consensus.state.read(|state| state.may_adopt_files(&marker))
             && match content_stat(
                 &service.ctx,
@@ -204,9 +206,10 @@ async fn adopt_files(
         let claims = consensus.state.read(|state| state.claims(&marker.root));
         let is_kept =
             claims.iter().any(|it| it.owner == Owner::Files && it.has_remote(&remote.name));
+        let owner = consensus.state.read(|state| state.recovering_owner(&marker.namespace));
         let pinned = match is_kept {
             true => 0,
-            false => pin_adopted(service, remote, [marker.root.clone()].into()).await?,
+            false => pin_adopted(service, remote, [marker.root.clone()].into(), owner).await?,
         };
         page.pinned += pinned;
         if !is_kept && (pinned > 0 || claims.iter().any(|it| it.source == Source::Recovered)) {
@@ -284,7 +287,18 @@ async fn adopt_pack(
     // First, because a pack that the state knows is not examined again. Roots of mutable files are
     // included: an index does not show whether somebody had pinned them too.
     let roots = entries.iter().filter(|entry| entry.is_root).map(|entry| Cid::from(&entry.cid));
-    let pinned = pin_adopted(service, remote, roots.collect()).await?;
+    let (mut by_owner, mut pinned) = (BTreeMap::<Owner, BTreeSet<Cid>>::new(), 0);
+    for root in roots {
+        let user =
+            root.audience().and_then(|it| service.ctx.known_accounts(|all| all.user_with(it)));
+        by_owner
+            .entry(user.map_or(Owner::Cluster, |it| Owner::User(it.id)))
+            .or_default()
+            .insert(root);
+    }
+    for (owner, roots) in by_owner {
+        pinned += pin_adopted(service, remote, roots, owner).await?;
+    }
     commit_step(&service.ctx, remote, CatalogStep::Adopt(id, files)).await?;
     Ok(pinned)
 }
@@ -294,8 +308,9 @@ async fn pin_adopted(
     service: &Remotes,
     remote: &Remote,
     mut roots: BTreeSet<Cid>,
+    owner: Owner,
 ) -> Result<u64, Failure> {
-    let consensus = service.ctx.consensus();
+    let (ctx, consensus) = (&*service.ctx, service.ctx.consensus());
     consensus.state.read(|state| {
         roots.retain(|root| {
             claim::remote_deadlines(&state.claims(root)).get(&(remote.name.clone(), false))
@@ -304,16 +319,19 @@ async fn pin_adopted(
     });
     service.of(remote).adopted.write(|adopted| adopted.extend(roots.iter().cloned()));
     let request = |cid: Cid| {
-        let mut request = consensus.state.read(|state| adopted(cid, state));
+        let mut request = consensus.state.read(|state| adopted(cid, owner, state));
         marks::toggle(&mut request.metadata, marks::NO_REMOTE, false);
         marks::toggle(&mut request.metadata, &remote.name, true);
         request
     };
     let (requests, mut pinned) = (roots.into_iter().map(request).collect::<Vec<_>>(), 0);
     for pins in requests.chunks(PINNED_AT_ONCE) {
-        for line in
-            service.ctx.ask::<ops::PinsAdd>(PinsAddRequest { pins: pins.to_vec() }).await?.items
-        {
+        let request = PinsAddRequest { pins: pins.to_vec() };
+        let added = match owner.user() {
+            Some(user) => ctx.ask_for::<ops::PinsAdd>(request, ctx.caller_for(Some(user))).await?,
+            None => ctx.ask::<ops::PinsAdd>(request).await?,
+        };
+        for line in added.items {
             match line {
                 Line::Done(_) => pinned += 1,
                 Line::Failed { error } if error.code == Code::Denied => {}
@@ -326,15 +344,15 @@ async fn pin_adopted(
 
 /// A permanent, recursive claim on a root. It is archived, unless it takes the place of a claim: one that a member
 /// has recovered, or the shared one of a standalone node.
-fn adopted(cid: Cid, state: &ClusterState) -> PinAddRequest {
-    let (claims, shared) = (state.claims(&cid), state.shared_claim(&cid));
+fn adopted(cid: Cid, owner: Owner, state: &ClusterState) -> PinAddRequest {
+    let (claims, shared) =
+        (state.claims(&cid), state.shared_claim(&cid).filter(|_| owner == Owner::Cluster));
     let new = PinAddRequest {
         name: RECOVERED.to_owned(),
         source: Source::Recovered,
         ..PinAddRequest::of(cid)
     };
-    let is_same =
-        |it: &Claim| it.owner == Owner::Cluster && it.source == new.source && it.name == new.name;
+    let is_same = |it: &Claim| it.owner == owner && it.source == new.source && it.name == new.name;
     match shared.or_else(|| claims.into_iter().find(is_same)) {
         Some(old) => PinAddRequest {
             name: old.name,

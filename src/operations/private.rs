@@ -219,9 +219,10 @@ fn cids_in(response: &mut dyn Any) -> Vec<&mut Cid> {
 }
 
 /// The same for a failure.
-pub(crate) fn explain(failure: Failure) -> Failure {
-    let hint = failure.hint.as_deref().map(with_public_cids);
-    Failure { message: with_public_cids(&failure.message), hint, ..failure }
+pub(crate) fn explain(mut failure: Failure) -> Failure {
+    failure.hint = failure.hint.as_deref().map(with_public_cids);
+    failure.message = with_public_cids(&failure.message);
+    failure
 }
 
 fn with_public_cids(text: &str) -> String {

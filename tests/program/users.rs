@@ -12,6 +12,7 @@ mod exposure;
 mod fairness;
 mod isolation;
 mod pins;
+mod private;
 mod quotas;
 mod refusals;
 mod restore;

@@ -10,6 +10,7 @@ use super::node::Node;
 use super::select::{Below, ByteSpan, Scope, children};
 use crate::cid::{Cid, Codec, identity_data};
 use crate::import::EntryKind;
+use crate::private;
 
 /// More than a block has links. Later predictions are dropped.
 const UPCOMING_MAX: usize = 65_536;
@@ -319,5 +320,7 @@ fn links(extent: Extent, cid: Cid, block: &[u8], below: Below) -> Vec<Upcoming> 
         };
         Upcoming::new(cid, below, size.unwrap_or(BYTES_UNKNOWN).min(max))
     };
-    links.into_iter().map(upcoming).collect()
+    // As a walk of a private DAG names them.
+    let keyed = |link: Upcoming| Upcoming { cid: private::below(&cid, &link.cid), ..link };
+    links.into_iter().map(upcoming).map(keyed).collect()
 }

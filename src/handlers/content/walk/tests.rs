@@ -96,8 +96,11 @@ fn walk_with(root: Cid, here: &[Block], others: &[Block], skips_raw: bool) -> (V
     store.put_verified(&verified.collect::<Vec<_>>()).unwrap();
     let block = here.iter().chain(others).find(|block| block.cid == root).unwrap();
     let resolved = Resolved::of_block(root, &block.data).unwrap();
-    let mut walk =
-        Walk::new(resolved, if skips_raw { Extent::EntryNodes } else { Extent::Entries }, store);
+    let mut walk = Walk::new(
+        resolved,
+        if skips_raw { Extent::EntryNodes } else { Extent::Entries },
+        Stored::new(&store, &Default::default()),
+    );
     let (mut entries, mut asked) = (Vec::new(), 0);
     loop {
         let mut batch = Batch::default();
