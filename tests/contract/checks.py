@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 
 from actions_follows import follow_version
-from cluster import REMOTES, Cluster, Node, concurrently
-from dags import binary, digest
+from cluster import REMOTES, USERS, Cluster, Node, concurrently
+from dags import binary, digest, text
 from history import EXPIRY_MS, Call, History, Scope, Step
 
 from client import APIS, Client, Failed, NotFound, require
@@ -98,6 +98,20 @@ def check_content(history: History) -> None:
         check_grants(history, node.api, scope.model.promised())
 
 
+def check_privacy(history: History) -> None:
+    """A user reads a block only if the user has sent it, or somebody has sent it as public content."""
+    model, node = history.on_cluster.model, history.cluster.member(history.seed)
+    private = {cid for it in model.grants if it.is_private for cid in it.blocks}
+    for user in USERS if private else ():
+        client = node.client(user)
+        check_grants(history, client, (it for it in model.promised() if it.is_private and it.claim.owner == user))
+        sent = {cid[-32:] for it in model.grants if not it.is_private or it.claim.owner == user for cid in it.blocks}
+        for cid in (text(it) for it in private if it[-32:] not in sent):
+            with suppress(Failed):
+                client.send("native", f"GET /block/{cid}")
+                history.violation = f"{user} has read the private block {cid} on {node.name}"
+
+
 def check_files(history: History) -> None:
     for node, scope in scopes(history):
         for (user, path), directory in scope.directories.items():
@@ -161,5 +175,5 @@ def check_all(cluster: Cluster, histories: list[History]) -> None:
     cluster.up()
     for_each(histories, check_expired)
     cluster.collect_garbage()
-    for check in (check_claims, check_pins, check_content, check_files, remove_absent):
+    for check in (check_claims, check_pins, check_content, check_privacy, check_files, remove_absent):
         for_each(histories, check)

@@ -17,6 +17,8 @@ from model import OPERATOR, Claim, Grant, Model, Request, now
 EXPIRY_MS = {"soon": 1500, "late": 86_400_000}
 # How long an action waits for a response or for background work. Giving up is no failure; less is promised then.
 WAIT_SECONDS = 15
+# Begins the names of a second set of DAGs, which only the private actions use.
+PRIVATE = "private "
 
 
 @dataclass(frozen=True)
@@ -90,6 +92,7 @@ class Scope:
 class History:
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.seed, self.dags = cluster, seed, pool(seed)
+        self.dags |= {PRIVATE + name: dag for name, dag in pool(-1 - seed).items()}
         self.site = f"h{seed}"
         # Until a task has succeeded.
         self.dags["result"] = self.dags["file"]
@@ -114,7 +117,7 @@ class Call:
 
     def __init__(self, history: History, step: Step) -> None:
         self.history, self.step, self.cluster, self.shape = history, step, history.cluster, step.shape
-        is_standalone = step.standalone and not step.do.startswith("task")
+        is_standalone = step.standalone and not step.do.startswith(("task", "private"))
         self.node = (is_standalone and self.cluster.standalone) or self.cluster.member(step.node)
         self.scope = history.on_standalone if self.node is self.cluster.standalone else history.on_cluster
         self.model = self.scope.model

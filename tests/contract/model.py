@@ -46,6 +46,7 @@ class Grant:
     claim: Claim
     dag: Dag
     is_direct: bool = False
+    is_private: bool = False
     # It expires within seconds, so it promises nothing.
     is_expiring: bool = False
     # The product has said that it has the content, and not only the claim.

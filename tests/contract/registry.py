@@ -18,15 +18,17 @@ NOT_DRAWN = {
     "it changes no claim, replica or pack": """
         alerts.silence cluster.token.revoke key.import key.rename key.rm name.rm pubsub.pub remote.check routing.provide
         swarm.connect swarm.disconnect name.local.rm alerts.test service.pin.add service.pin.rm
+        share.create share.rm
     """,
     "it sets defaults and limits for later requests": """
-        cluster.config.rollback cluster.limits.set user.quota
+        cluster.config.rollback cluster.limits.set private.default.set user.quota
     """,
     "it stores a record as name.publish does, which is drawn": "name.import",
     "it pins content that the cluster can generate again": "index.publish",
     "it makes content unreadable on purpose": "deny.import deny.local.rm deny.stage",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
     "it needs an encrypted remote, which remote_s3.sh tests": "remote.key.reencrypt remote.key.rotate",
+    "it changes a namespace that all histories share; the program tests cover it": "files.private",
     "it needs a leecher, and the clusters have none": "pin.adopt",
     "members are removed only after a drain; the simulator draws that": "node.rm",
 }

@@ -9,6 +9,7 @@ from checks import (
     check_content,
     check_files,
     check_health,
+    check_privacy,
     for_each,
     intact,
     needed_blocks,
@@ -90,6 +91,7 @@ def restore_file(cluster: Cluster, histories: list[History], step: Step) -> None
         check_all(cluster, histories)
     else:
         for_each(histories, check_content)
+        for_each(histories, check_privacy)
 
 
 @event(0, operations="remote.backup")
@@ -112,6 +114,6 @@ def restore_bucket(cluster: Cluster, histories: list[History], _: Step) -> None:
         grant.is_excused |= not has_copy(pins.get(grant.claim.cid))
     cluster.call("remote.backup", name=REMOTES[0])
     restore(cluster, [], "--remote", f"s3://bucket/{REMOTES[0]}", "--endpoint", cluster.bucket.url)
-    for check in (check_claims, check_content, *([check_files] if cluster.setup.has_default_remote else [])):
+    for check in (check_claims, check_content, check_privacy, *[check_files] * cluster.setup.has_default_remote):
         for_each(histories, check)
     check_health(cluster, needed_blocks(histories))

@@ -91,6 +91,9 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     page_cid = published["versions"][0]["root"]
     master.run("pin", "add", page_cid, "--name", "page", "--remote", REMOTE)
     master.wait_until_stored(page_cid)
+    private_files = [site.network.file(2 * MIB), site.network.file(100 * KIB)]
+    private_cids = [master.add(private_files[0], "--private", "--replicas", 0)]
+    master.run("files", "private", "true")
     older_root = write_and_wait(site, master, "/private-path")
     backup = master.json("remote", "backup", REMOTE)["name"]
     pins, records = state_of(master)
@@ -98,13 +101,14 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     root = write_and_wait(site, master, "/later")
     later = site.network.file(100 * KIB)
     later_cid = master.add(later, "--replicas", 0)
+    private_cids.append(master.add(private_files[1], "--private", "--replicas", 0))
 
     site.wait_until_empty(MIB)
     for node in master, worker:
         with site.reading_remote():
             site.assert_content(node, cid, tree)
     assert master.json("remote", "verify", REMOTE)["damaged"] == []
-    cids = [cid, page_cid, older_root, root, later_cid]
+    cids = [cid, page_cid, older_root, root, later_cid, *private_cids]
     hidden = [TEXT, b"private-", b"ipfs-kit-", published["id"].encode(), *map(str.encode, cids), *map(binary, cids)]
     stored = contents(site)
     assert {name.split("/")[-2] for name in stored} == {"packs", "indexes", "backups", "files"}, list(stored)
@@ -129,6 +133,14 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     for root_cid, expected in (cid, tree), (page_cid, page), (later_cid, later):
         site.assert_content(restored, root_cid, expected)
     assert [restored.text("files", "read", it) for it in ("/private-path", "/later")] == ["/private-path", "/later"]
+    for private_cid, expected in zip(private_cids, private_files, strict=True):
+        site.assert_content(restored, private_cid, expected)
+    restored.run("user", "add", "other")
+    token = site.network.path()
+    token.write_bytes(restored.run("-q", "api", "token", "create", "other", "--user", "other", "--scope", "read"))
+    restored.run("--token-file", token, "block", "get", later_cid)
+    for private_cid in *private_cids, root:
+        assert restored.error_code("--token-file", token, "block", "get", private_cid) == "E_NOT_FOUND"
     assert restored.call("site.key.export", name="private-site-name") == exported
     next_cid = restored.add(site.directory({"index.html": KIB}))
     restored.call("site.publish", name="private-site-name", root=next_cid)

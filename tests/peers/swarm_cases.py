@@ -57,6 +57,19 @@ def denied_and_unserved_blocks(network):
     copy(kubo, client, network.file(10))
 
 
+def private_blocks(network):
+    own, kubo = network.own(), network.kubo()
+    kubo.connect(own)
+    file = network.file(3_000_000)
+    public, private = own.add(network.file(10)), own.add(file, "--private")
+    assert own.run("cat", private) == file.read_bytes()
+    kubo.run("block", "get", public)
+    for cid in [private, own.text("-q", "refs", private).split()[0]]:
+        assert "deadline" in kubo.error("--timeout=2s", "block", "get", cid)
+    own.run("pin", "add", private, "--private=false")
+    assert kubo.run("cat", private) == file.read_bytes()
+
+
 def pubsub(network):
     kubo = network.kubo()
     own = network.own(peering=kubo.address())
@@ -151,6 +164,7 @@ CASES = [
     blocks_over_quic,
     reads_without_pinning,
     denied_and_unserved_blocks,
+    private_blocks,
     pubsub,
     private_network,
     tls_or_noise_alone,

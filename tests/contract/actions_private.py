@@ -1,0 +1,36 @@
+"""Private claims of different owners on overlapping DAGs, and a public one on a block that they share."""
+
+from dags import car
+from history import PRIVATE, Call, action
+
+from model import OPERATOR, Claim, Grant
+
+# Each root has one owner, because the events find a claim's pin by its CID.
+OWNERS = {"leaf": OPERATOR, "file-v0": OPERATOR}
+OWNERS |= dict.fromkeys(["longer", "inner", "inner-as-v0", "directory-v0"], "alice")
+OWNERS |= dict.fromkeys(["file", "outer", "cbor", "inner-as-raw"], "bob")
+PUBLIC = "leaf"
+
+
+def claim_of(call: Call) -> tuple[str, Claim]:
+    name = call.step.dag if call.step.dag in OWNERS else PUBLIC
+    return name, Claim(OWNERS[name], "native", call.history.dags[PRIVATE + name].cid, "p")
+
+
+@action(12, operations="dag.import")
+def private_import(call: Call) -> None:
+    name, claim = claim_of(call)
+    dag, is_private = call.history.dags[PRIVATE + name], name != PUBLIC
+    query = call.native_options() | {"name": claim.key, "pin_roots": True, "private": is_private}
+    with call.request() as request:
+        grant = Grant(request, claim, dag, is_expiring=call.step.expiry == "soon", is_private=is_private)
+        call.model.grant(grant, claim.key)
+        call.node.client(claim.owner).json("native", "PUT /dag/import", query, car([dag], dag.blocks.items()))
+
+
+@action(3, operations="pin.rm")
+def private_unpin(call: Call) -> None:
+    _, claim = claim_of(call)
+    with call.request() as request:
+        call.model.withdraw(request, claim)
+        call.node.client(claim.owner).call("pin.rm", cid=claim.cid, name=claim.key)
