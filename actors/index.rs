@@ -7,6 +7,7 @@ use actix::{Actor, AsyncContext, Handler, Message};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::private;
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::index::facts::{Description, Question};
 use ipfs_kit_core::index::schedule::Schedule;
@@ -129,13 +130,13 @@ struct Stored {
 
 impl Blocks for Stored {
     fn get(&self, cid: &Cid) -> Option<Bytes> {
-        let read = self.blocks.get(*cid);
+        let read = self.blocks.get(private::public(cid));
         read.inspect_err(|error| tracing::error!(%error, "a block can't be read for the index"))
             .ok()?
     }
 
     fn size(&self, cid: &Cid) -> Option<u64> {
-        self.blocks.size(*cid)
+        self.blocks.size(private::public(cid))
     }
 
     fn is_late(&self) -> bool {

@@ -19,7 +19,7 @@ use ipfs_kit_handlers::joining::{former_accounts, reserve_own_users};
 use ipfs_kit_handlers::private::until_received;
 use ipfs_kit_handlers::quotas::measure_for;
 use ipfs_kit_handlers::records::{read_records, write_records};
-use ipfs_kit_handlers::tasks::check_level;
+use ipfs_kit_handlers::waiting::check_level;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Users;

@@ -26,7 +26,7 @@ use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{former_accounts, former_rows, remove_former_rows};
 use ipfs_kit_handlers::offers::offer_once;
 use ipfs_kit_handlers::records::write_records;
-use ipfs_kit_handlers::tasks::check_level;
+use ipfs_kit_handlers::waiting::check_level;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use ipfs_kit_names::follows::bring_follows;
 use ipfs_kit_names::records::bring_names;

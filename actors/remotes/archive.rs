@@ -10,7 +10,7 @@ use ipfs_kit_core::remote::{Remote, marks};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::pins::pin_status;
 use ipfs_kit_handlers::remote_claims::cannot_archive;
-use ipfs_kit_handlers::tasks::check_level;
+use ipfs_kit_handlers::waiting::check_level;
 use ipfs_kit_handlers::{Caller, failure};
 
 use crate::Remotes;

@@ -19,7 +19,7 @@ use ipfs_kit_core::remote::encryption::{Encryption, needed_keys, outdated_packs,
 use ipfs_kit_core::remote::objects::{BACKUPS, MARKERS, RemoteObject};
 use ipfs_kit_core::remote::{KeyId, Remote, RemoteError, RemoteFault};
 use ipfs_kit_handlers::records::{read_records, write_records};
-use ipfs_kit_handlers::tasks::check_level;
+use ipfs_kit_handlers::waiting::check_level;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Remotes;

@@ -15,7 +15,7 @@ use ipfs_kit_core::remote::catalog::{Catalog, STEP_ITEMS_MAX};
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{self, Remote, RemoteKind, RemotePolicy};
 use ipfs_kit_handlers::records::read_records;
-use ipfs_kit_handlers::tasks::check_level;
+use ipfs_kit_handlers::waiting::check_level;
 use ipfs_kit_handlers::{Caller, failure};
 use tokio::time::Instant;
 

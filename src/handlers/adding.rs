@@ -19,6 +19,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::id::ParsedCid;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, CidRequest, Line, PinAddRequest, PinInfo, PinStatusKind, PinWaitRequest,
     PinsStatusRequest,
@@ -125,6 +126,7 @@ pub(crate) async fn keep_imported(
         replicas_max: options.replicas_max,
         expires_in_ms: options.expires_in_ms,
         constraint: options.constraint.clone(),
+        private: options.private.filter(|_| ctx.level().has(Feature::Private)),
         ..PinAddRequest::of(imported.root.clone())
     };
     let kept = ctx

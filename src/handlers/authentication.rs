@@ -8,6 +8,7 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing, Operation};
 
 use crate::joining::former_accounts;
+use crate::refusals::token_failure;
 use crate::{Caller, Context, failure};
 
 /// The caller with the rights that its credential has now.
@@ -45,8 +46,7 @@ fn not_accepted(ctx: &Context, invalid: Invalid) -> Failure {
         let message = "this node has not received the cluster's tokens since it started";
         return failure(Code::NotReady, message.into()).hint("try again in a moment");
     }
-    failure(Code::Unauthorised, invalid.to_string())
-        .hint("an administrator creates a new one with `api.token.create`")
+    token_failure(invalid)
 }
 
 /// Verifies a client of this node for one operation. An unknown name is left to the dispatcher.

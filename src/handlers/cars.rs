@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::fetched::{checked_block, put_code};
+use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader};
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -20,6 +20,7 @@ use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_store::blocks::{BlockStore, Key, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
@@ -31,7 +32,8 @@ use crate::content::{blocks_of, read_failure};
 use crate::fetching::inspect_import;
 use crate::import_pins::ImportPins;
 use crate::quotas::upload_store;
-use crate::refusals::{DISK_FAILED, DISK_FULL, OVER_QUOTA, stopping, walk_failure};
+use crate::refusals::put_failure;
+use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
 /// Bytes of a CAR that go out together.
@@ -135,6 +137,7 @@ async fn wishes(
             replicas_max: options.replicas_max,
             expires_in_ms: options.expires_in_ms,
             constraint: options.constraint.clone(),
+            private: options.private.filter(|_| ctx.level().has(Feature::Private)),
             ..PinAddRequest::of(cid)
         });
     }
@@ -250,17 +253,6 @@ fn keep_unpinned(
     }
     is_reached.retain(|_, is_reached| !can_pin || !*is_reached);
     if is_reached.is_empty() { Ok(()) } else { blocks.keep_until(is_reached.keys(), until_ms) }
-}
-
-pub fn put_failure(error: &PutError) -> Failure {
-    let message = format!("can't store blocks: {error}");
-    let code = put_code(error);
-    let hint = match code {
-        Code::Full => DISK_FULL,
-        Code::Quota => OVER_QUOTA,
-        _ => DISK_FAILED,
-    };
-    failure(code, message).hint(hint)
 }
 
 fn car_failure(error: &CarError) -> Failure {

@@ -35,11 +35,11 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::{ContentKind, ReplicaState};
 use tokio::time::Instant;
 
+use crate::audiences::access;
 use crate::content::listing::{Listing, info};
 use crate::content::walk::Walking;
 use crate::content::warm::{FileBytes, follow_cached};
 use crate::paths::{immutable_path, split_path};
-use crate::private::access;
 use crate::{Caller, Context, failure};
 
 /// How long what was read from is asked first.

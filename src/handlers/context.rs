@@ -36,10 +36,9 @@ use ipfs_kit_core::state::ClusterState;
 use tokio::sync::{Mutex, OnceCell, RwLock};
 use tokio::time::Instant;
 
-use crate::authentication::authenticate;
 use crate::denylist::Built;
 use crate::import_pins::{ImportPins, Kept};
-use crate::refusals::{WITHIN, busy, commit_failure, not_leader, stopping};
+use crate::refusals::{WITHIN, busy, commit_failure, not_leader, stopping, token_failure};
 use crate::{Caller, Privacy, failure};
 
 /// How long coordination may take: a little longer than it tries, so that its own word is heard.
@@ -189,8 +188,9 @@ impl Context {
     /// takes effect when they have long been answered elsewhere.
     pub async fn submit(&self, op: Op, caller: Caller) -> Result<Outcome, Failure> {
         // A request may have taken hours, and its token may have been revoked meanwhile.
-        if let Some(Credential::Token(_)) = caller.credential {
-            authenticate(self, caller)?;
+        if let Some(Credential::Token(secret)) = caller.credential {
+            self.known_accounts(|accounts| accounts.verify(&secret, self.clock.wall_ms()))
+                .map_err(token_failure)?;
         }
         let cluster = &self.cluster;
         let attributed = |op: Op| match self.author(caller) {

@@ -22,12 +22,12 @@ use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
 use tokio::sync::mpsc;
 
 use crate::adding::{grace_ends_ms, lease};
-use crate::cars::put_failure;
 use crate::content::{blocks_of, read_failure, stored_for, unstored_blocks};
 use crate::fetching::inspect_import;
 use crate::import_pins::ImportPins;
 use crate::paths::{immutable_path, split_path};
 use crate::quotas::upload_store;
+use crate::refusals::put_failure;
 use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};
 

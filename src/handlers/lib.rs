@@ -3,6 +3,7 @@
 //! They run on the thread of their request, and start no background work. They know neither HTTP nor the command line.
 
 pub mod adding;
+mod audiences;
 pub mod authentication;
 mod backup;
 mod blocks;
@@ -56,6 +57,7 @@ pub mod swarm;
 pub mod tasks;
 mod time;
 mod tokens;
+pub mod waiting;
 
 pub use crate::callers::{Caller, Privacy};
 pub use crate::context::{Context, Services};

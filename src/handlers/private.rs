@@ -1,4 +1,4 @@
-//! Private content: which audiences a caller may read, and for which one it writes.
+//! Private content: where it is, for which audience a caller writes, and copying it to another.
 
 pub mod pins;
 
@@ -15,7 +15,6 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_content::read::{Extent, Lookahead};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
-use ipfs_kit_core::access::{Credential, Principal, Scope};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
@@ -25,11 +24,11 @@ use ipfs_kit_core::ops::{self, Nothing};
 use ipfs_kit_core::private::put_audience;
 use ipfs_kit_core::records::TableId;
 
+pub use crate::audiences::{access, grant, may_read, own_audience, readable};
 use crate::callers::Privacy;
-use crate::cars::put_failure;
 use crate::content::{blocks_of, read_failure};
 use crate::quotas::upload_store;
-use crate::refusals::{stopping, walk_failure};
+use crate::refusals::{put_failure, stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
 /// How often, and at what interval, a node looks whether it has received a row that it has just asked for.
@@ -39,59 +38,6 @@ const ARRIVAL_PAUSE: Duration = Duration::from_millis(20);
 /// Bytes and blocks that are copied together.
 const BATCH_BYTES: usize = 4 << 20;
 const BATCH_BLOCKS: usize = 1024;
-
-/// The audience of a caller's own private content. On a leecher, the cluster's covers only what that node has stored.
-pub fn own_audience(ctx: &Context, caller: Caller) -> Option<Audience> {
-    match caller.principal.user() {
-        Some(user) => ctx.known_accounts(|accounts| accounts.user(user)).map(|it| it.audience()),
-        None if caller.principal == Principal::Anonymous => None,
-        None => (!caller.is_elsewhere || ctx.is_trusted(caller)).then_some(Audience::CLUSTER),
-    }
-}
-
-fn reads_all(ctx: &Context, caller: Caller) -> bool {
-    caller.principal.has(Scope::Admin) && ctx.is_trusted(caller)
-}
-
-/// Whether a caller may read the private content of an audience.
-pub fn may_read(ctx: &Context, caller: Caller, audience: Audience) -> bool {
-    caller.privacy != Privacy::Public
-        && (own_audience(ctx, caller) == Some(audience) || reads_all(ctx, caller))
-}
-
-/// The audiences with private content that a caller may read, its own first.
-pub fn readable(ctx: &Context, caller: Caller) -> Vec<Audience> {
-    match caller.privacy {
-        Privacy::Within(audience) => return vec![audience],
-        Privacy::Any if !ctx.privacy(|privacy| privacy.is_unused()) => {}
-        Privacy::Any | Privacy::Public => return Vec::new(),
-    }
-    let (own, reads_all) = (own_audience(ctx, caller), reads_all(ctx, caller));
-    ctx.privacy(|privacy| {
-        let others = privacy.audiences().take_while(|_| reads_all).filter(|it| Some(*it) != own);
-        own.filter(|own| privacy.has(*own)).into_iter().chain(others).collect()
-    })
-}
-
-/// What a caller may read below a root. An internal CID says where to look, if the caller may look there.
-pub fn access(ctx: &Context, root: &Cid, caller: Caller) -> Access {
-    let named = root.audience().filter(|audience| may_read(ctx, caller, *audience));
-    let audiences = named.map_or_else(|| readable(ctx, caller), |named| vec![named]);
-    grant(ctx, audiences.first().copied(), caller);
-    let access = if named.is_some() { Access::within(named) } else { Access::among(audiences) };
-    access.look_here(&root.to_cid(), |cid| ctx.blocks.has(cid) || ctx.tiers.is_cached(cid));
-    access
-}
-
-/// On a leecher: remembers the caller's token, without which other members send no blocks of its `own` audience.
-pub fn grant(ctx: &Context, own: Option<Audience>, caller: Caller) {
-    if let (Some(own), Some(Credential::Token(token))) = (own, caller.credential)
-        && caller.principal.user().is_some()
-        && !ctx.is_trusted(ctx.local_caller())
-    {
-        ctx.cluster.grants.write(|grants| grants.insert(own, token));
-    }
-}
 
 /// The internal CID of a block if the caller finds it among private content, and otherwise the public one.
 pub async fn locate(ctx: &Context, cid: &Cid, caller: Caller) -> Result<Cid, Failure> {
@@ -105,6 +51,14 @@ pub async fn locate(ctx: &Context, cid: &Cid, caller: Caller) -> Result<Cid, Fai
         }
     }
     Ok(cid.public())
+}
+
+/// Whether a member has this very block, and not only a public one with its bytes.
+pub async fn is_stored(ctx: &Context, cid: &Cid, caller: Caller) -> bool {
+    let Some(audience) = cid.audience() else { return false };
+    let blocks = blocks_of(ctx, cid.clone(), caller).await;
+    let blocks = Blocks { access: Access::only(audience), ..blocks };
+    blocks.find(vec![cid.public().to_cid()]).await.is_ok()
 }
 
 /// Whether a caller's new content is private unless it says otherwise.
@@ -165,7 +119,7 @@ pub async fn register(
         return Ok(());
     }
     Box::pin(async {
-        crate::tasks::check_level(ctx, Feature::Private, "private content").await?;
+        crate::waiting::check_level(ctx, Feature::Private, "private content").await?;
         let writes = new.into_iter().map(put_audience).collect();
         ctx.submit_to_see(Op::WriteRecords { table: TableId::PRIVATE, writes }, ctx.leader_caller())
             .await
@@ -208,6 +162,17 @@ pub async fn publish(
     is_direct: bool,
     caller: Caller,
 ) -> Result<Flight, Failure> {
+    copy(ctx, root, None, is_direct, caller).await
+}
+
+/// The same for any audience `to`. The blocks are read in that of `root`, or else in public.
+async fn copy(
+    ctx: &Context,
+    root: &Cid,
+    to: Option<Audience>,
+    is_direct: bool,
+    caller: Caller,
+) -> Result<Flight, Failure> {
     let flight = ctx.flights.begin(upload_store(ctx, caller));
     let top = ipfs_kit_core::pin::direct::scope(&root.public(), is_direct);
     let blocks = Blocks { purpose: Purpose::Warm, ..blocks_of(ctx, root.clone(), caller).await };
@@ -227,7 +192,7 @@ pub async fn publish(
         }
         let (store, is_last) = (flight.blocks(), walk.is_done());
         let put = move || {
-            store.put_verified(&verified(None, batch))?;
+            store.put_verified(&verified(to, batch))?;
             if is_last { store.sync() } else { Ok(()) }
         };
         let stored = work(&*ctx.executor, WorkLane::Bulk, put).await;

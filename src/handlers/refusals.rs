@@ -7,16 +7,17 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::cluster::coordination::{SubmitError, no_quorum, refusal_failure};
 use ipfs_kit_actors::consensus::CommitError;
-use ipfs_kit_actors::content::fetched::is_full;
+use ipfs_kit_actors::content::fetched::{is_full, put_code};
 use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::links::{LinksError, check_followable};
 use ipfs_kit_content::walk::WalkError;
+use ipfs_kit_core::accounts::Invalid;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::pin::{direct, network};
-use ipfs_kit_store::blocks::LeaseError;
+use ipfs_kit_store::blocks::{LeaseError, PutError};
 use ipfs_kit_supervision::AskError;
 
 /// How long a unary operation may take before it is answered with a timeout.
@@ -129,3 +130,19 @@ pub fn busy(error: &AskError) -> Failure {
 
 pub(crate) const OVER_QUOTA: &str = "nothing was pinned; upload less at once, run `store.gc` to free unpinned \
     blocks, or ask an administrator to raise the quota";
+
+pub fn put_failure(error: &PutError) -> Failure {
+    let message = format!("can't store blocks: {error}");
+    let code = put_code(error);
+    let hint = match code {
+        Code::Full => DISK_FULL,
+        Code::Quota => OVER_QUOTA,
+        _ => DISK_FAILED,
+    };
+    failure(code, message).hint(hint)
+}
+
+pub(crate) fn token_failure(invalid: Invalid) -> Failure {
+    failure(Code::Unauthorised, invalid.to_string())
+        .hint("an administrator creates a new one with `api.token.create`")
+}

@@ -5,7 +5,6 @@ mod preparing;
 mod reuse;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use ipfs_kit_actors::api::{AddOptions, Failure};
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -35,13 +34,11 @@ use ipfs_kit_core::task::{TaskId, TaskRefusal};
 
 use crate::adding::options::plan;
 use crate::paths::split_path;
-use crate::private::locate;
+use crate::private::{locate, own_audience};
 use crate::refusals::{busy, not_leader};
 use crate::tasks::reuse::reusable;
+use crate::waiting::{WAIT_MS_MAX, check_level, until_state};
 use crate::{Caller, Context, failure};
-
-/// Longest wait of one request, in milliseconds.
-const WAIT_MS_MAX: u64 = 10_000;
 
 fn refused(refusal: TaskRefusal) -> Failure {
     refusal_failure(&refusal.into())
@@ -105,28 +102,6 @@ async fn until_tasks(ctx: &Context, within_ms: u64, is_so: impl Fn(&Tasks) -> bo
     until_state(ctx, within_ms, |state| is_so(state.tasks())).await;
 }
 
-async fn until_state(ctx: &Context, within_ms: u64, is_so: impl Fn(&ClusterState) -> bool) {
-    let consensus = ctx.consensus();
-    let leader = consensus.leader();
-    let look = || (consensus.state.read(&is_so) || consensus.leader() != leader).then_some(());
-    tokio::select! {
-        biased;
-        () = consensus.until(look) => {}
-        () = tokio::time::sleep(Duration::from_millis(within_ms.min(WAIT_MS_MAX))) => {}
-    }
-}
-
-/// Whether every member knows tasks. A new cluster needs a moment to find that out.
-pub async fn check_level(ctx: &Context, feature: Feature, what: &str) -> Result<(), Failure> {
-    let has_it = |state: &ClusterState| state.level().has(feature);
-    until_state(ctx, WAIT_MS_MAX / 2, has_it).await;
-    if ctx.consensus().state.read(has_it) {
-        return Ok(());
-    }
-    Err(failure(Code::Conflict, format!("not all members support {what} yet"))
-        .hint("upgrade the other members first; `cluster.programs` shows their versions"))
-}
-
 /// Names the private inputs of a task by their internal CIDs. A job reads no others.
 async fn locate_inputs(
     ctx: &Context,
@@ -143,6 +118,11 @@ async fn locate_inputs(
         };
         if !located.contains_key(&root) {
             located.insert(root.clone(), locate(ctx, &root, caller).await?);
+        }
+        if located[&root].audience().is_some_and(|it| Some(it) != own_audience(ctx, caller)) {
+            let message =
+                format!("{} is private, and a task reads only its own user's", root.public());
+            return Err(failure(Code::NotPermitted, message).hint("use a token of its owner"));
         }
         if located[&root] != root {
             let (name, rest) = (&text[..text.len() - path.len()], split_path(&path)?.1);

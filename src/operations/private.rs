@@ -14,12 +14,16 @@ use ipfs_kit_core::ops::{
     PinsInfo, PinsStatusRequest, Route,
 };
 use ipfs_kit_core::task::spec::TaskSpec;
+use ipfs_kit_handlers::claims::untyped::untyped_claims;
+use ipfs_kit_handlers::here::is_pinning;
+use ipfs_kit_handlers::here::protect_local_content;
 use ipfs_kit_handlers::private::pins::choose_root;
 use ipfs_kit_handlers::private::{may_read, readable};
 use ipfs_kit_handlers::{Caller, Context};
+use ipfs_kit_standalone::requests;
 
 use crate::Operations;
-use crate::service::run_as_named;
+use crate::site::route_request;
 
 /// No internal CID is shorter as text.
 const INTERNAL_LEN_MIN: usize = 20;
@@ -52,6 +56,31 @@ pub(crate) async fn run(
     let mut response =
         Box::pin(run_on_any(operations, route, request, caller)).await.map_err(explain)?;
     show(&mut *response, caller);
+    Ok(response)
+}
+
+/// Runs a client's request on exactly the roots that it names.
+async fn run_as_named(
+    operations: &Operations,
+    route: &Route<Operations, Caller>,
+    request: Erased,
+    caller: Caller,
+) -> Result<Erased, Failure> {
+    if let Some(standalone) = &operations.standalone {
+        return Box::pin(requests::run(&standalone.current(), route.name, request, caller)).await;
+    }
+    let may_lease = is_pinning(&request) && operations.ctx.check_not_leaving().is_ok();
+    let request = protect_local_content(&operations.ctx, request).await?;
+    let response = match untyped_claims(&operations.ctx, caller) {
+        Some(claims) => claims.run(route.name, request).await,
+        None => route_request(operations, route, request, caller).await,
+    }?;
+    if may_lease {
+        // The leader ignores a lease whose pin is not committed yet.
+        operations.ctx.check_not_leaving().map_err(|error| {
+                error.hint("the pin is committed, but its content may leave with this member; check it with `pin.status` on another one")
+            })?;
+    }
     Ok(response)
 }
 

@@ -22,8 +22,6 @@ use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_handlers::adding::judge;
-use ipfs_kit_handlers::claims::untyped::untyped_claims;
-use ipfs_kit_handlers::here::{is_pinning, protect_local_content};
 use ipfs_kit_handlers::index::upkeep::flush_as_leader;
 use ipfs_kit_handlers::jobs::batch::do_batch;
 use ipfs_kit_handlers::jobs::do_job;
@@ -89,31 +87,6 @@ impl Dispatcher for Operations {
     ) -> Result<Erased, Failure> {
         handle_and_audit(self, route, request, caller).await
     }
-}
-
-/// Runs a client's request on exactly the roots that it names.
-pub(crate) async fn run_as_named(
-    operations: &Operations,
-    route: &Route<Operations, Caller>,
-    request: Erased,
-    caller: Caller,
-) -> Result<Erased, Failure> {
-    if let Some(standalone) = &operations.standalone {
-        return Box::pin(requests::run(&standalone.current(), route.name, request, caller)).await;
-    }
-    let may_lease = is_pinning(&request) && operations.ctx.check_not_leaving().is_ok();
-    let request = protect_local_content(&operations.ctx, request).await?;
-    let response = match untyped_claims(&operations.ctx, caller) {
-        Some(claims) => claims.run(route.name, request).await,
-        None => route_request(operations, route, request, caller).await,
-    }?;
-    if may_lease {
-        // The leader ignores a lease whose pin is not committed yet.
-        operations.ctx.check_not_leaving().map_err(|error| {
-                error.hint("the pin is committed, but its content may leave with this member; check it with `pin.status` on another one")
-            })?;
-    }
-    Ok(response)
 }
 
 impl NodeService for Operations {

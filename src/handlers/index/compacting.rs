@@ -29,7 +29,7 @@ use crate::pins::{passed_over, place};
 use crate::reach::ask_member;
 use crate::refusals::{NOT_LEADER, busy, not_leader, stopping};
 use crate::small_files::{Folder, unwatched};
-use crate::tasks::check_level;
+use crate::waiting::check_level;
 use crate::{Caller, Context};
 
 /// How long one step goes on asking holders.

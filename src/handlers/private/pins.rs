@@ -10,11 +10,11 @@ use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 
-use crate::private::{check_claimable, locate, own_audience, publish, register, writing};
-use crate::{Caller, Context, failure};
+use crate::private::{check_claimable, copy, is_stored, locate, own_audience, register, writing};
+use crate::{Caller, Context, Privacy, failure};
 
-/// On the caller's node: gives a request the root that its privacy asks for. Content that it publishes is copied to
-/// this node, and kept until the flight ends.
+/// On the caller's node: gives a request the root that its privacy asks for. Content whose privacy changes is copied
+/// to this node, and kept until the flight ends.
 pub async fn choose_root(
     ctx: &Context,
     pin: &mut PinAddRequest,
@@ -23,25 +23,42 @@ pub async fn choose_root(
     let is_announced = pin.metadata.get(PUBLIC_KEY).is_some_and(|it| it == "true");
     let wanted = pin.private.or(is_announced.then_some(false));
     let audience = writing(ctx, caller, wanted).await?.audience();
-    if pin.private != Some(false) {
-        pin.cid = pin.cid.for_audience(audience.or(pin.cid.audience()));
-        return Ok(None);
-    }
-    // Older masters do not know the field, and have no private pins.
-    pin.private.take_if(|_| !ctx.level().has(Feature::Private));
-    let found = locate(ctx, &pin.cid, caller).await?;
-    pin.cid = found.public();
-    if !found.is_private() {
-        return Ok(None);
-    }
+    pin.cid = pin.cid.for_audience(audience.or(pin.cid.audience()));
+    let own = (!ctx.privacy(|privacy| privacy.is_unused())).then(|| own_audience(ctx, caller));
+    let own = own.flatten().filter(|own| ctx.privacy(|privacy| privacy.has(*own)));
+    let source = match (pin.private, own) {
+        (Some(false), _) => {
+            // Older masters do not know the field, and have no private pins.
+            pin.private = ctx.level().has(Feature::Private).then_some(false);
+            // First, because a public root need not have the rest of its DAG.
+            let private = pin.cid.for_audience(own);
+            let found = match is_stored(ctx, &private, caller).await {
+                true => private,
+                false => locate(ctx, &pin.cid, caller).await?,
+            };
+            pin.cid = found.public();
+            Some(found).filter(Cid::is_private)
+        }
+        // No lease would keep unpinned public blocks until the holders have copied them.
+        (Some(true), _) => Some(pin.cid.clone())
+            .filter(|it| ctx.blocks.has(it.public().to_cid()) && !ctx.blocks.has(it.to_cid())),
+        (None, Some(own)) if !pin.cid.is_private() => {
+            // It may be a part of the caller's private content. A member that is down must not fail other pins.
+            let owner = Caller { privacy: Privacy::Within(own), ..caller };
+            pin.cid = locate(ctx, &pin.cid, owner).await.unwrap_or_else(|_| pin.cid.clone());
+            None
+        }
+        (None, _) => None,
+    };
+    let Some(source) = source else { return Ok(None) };
     pin.origin = Some(ctx.cluster.node);
-    publish(ctx, &found, pin.direct, caller).await.map(Some)
+    copy(ctx, &source, pin.cid.audience(), pin.direct, caller).await.map(Some)
 }
 
 /// On the leader: checks a request's root, and relates it to the caller's claims on the other form of the same CID.
 ///
-/// Pinning what is pinned only privately does not publish it by accident. A claim that changes its privacy replaces
-/// the former one, as it would with any other option.
+/// Pinning something again does not change its privacy by accident. A claim that asks for a change replaces the former
+/// one, as it would with any other option.
 pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> Result<(), Failure> {
     check_claimable(ctx, &pin.cid, caller)?;
     register(ctx, pin.cid.audience(), caller).await?;
@@ -56,13 +73,13 @@ pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> R
         let claim = |root: &Cid, is_meant: &dyn Fn(&Claim) -> bool| {
             state.claims(root).into_iter().find(|it| it.owner == owner && is_meant(it))
         };
-        if pin.cid == public
-            && is_by_hand
-            && (pin.private, pin.origin) == (None, None)
-            && state.pins().contains_key(&private)
-            && claim(&public, &|_| true).is_none()
-        {
-            pin.cid = private.clone();
+        let is_claimed = |root: &Cid| claim(root, &|_| true).is_some();
+        if is_by_hand && (pin.private, pin.origin) == (None, None) {
+            if pin.cid == public && state.pins().contains_key(&private) && !is_claimed(&public) {
+                pin.cid = private.clone();
+            } else if pin.cid == private && !is_claimed(&private) && is_claimed(&public) {
+                pin.cid = public.clone();
+            }
         }
         if let Some(old) = &mut pin.replaces {
             let is_old = |it: &Claim| it.name == old.name && it.source == old.source;
@@ -72,7 +89,12 @@ pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> R
             }
             return;
         }
-        let other = if pin.cid == public { private } else { public };
+        // Holders cannot copy private blocks into a public pin, so its origin must have done that.
+        let other = match pin.private {
+            Some(true) if pin.cid == private => public,
+            Some(false) if pin.cid == public && pin.origin.is_some() => private,
+            _ => return,
+        };
         let is_same = |it: &Claim| {
             it.source == pin.source
                 && (it.name == pin.name || it.source.is_one_per_root())

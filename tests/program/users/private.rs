@@ -166,7 +166,7 @@ async fn knowing_a_cid_gives_no_access() {
     send(Api::Native, "POST /api/v1/call/pin.add".into(), json!({ "cid": linking })).await.text();
     let refused: [&[&str]; 4] = [
         &["cat", &cid],
-        &["cat", &format!("{linking}/a")],
+        &["dag", "get", &format!("{linking}/a")],
         &["files", "cp", &format!("/ipfs/{cid}"), "/copy"],
         &["share", "create", &cid],
     ];
@@ -174,6 +174,8 @@ async fn knowing_a_cid_gives_no_access() {
         bob.run(command).await.refused(3, "E_NOT_FOUND", &[]);
     }
     assert_ne!(run_task(&bob, &cid).await["state"], "succeeded");
+    let spec = json!({ "run": { "kind": "transform", "args": ["concat"] }, "inputs": [cid] });
+    master.run(&["call", "task.run", &spec.to_string()]).await.refused(6, "E_NOT_PERMITTED", &[]);
     assert!(!is_public(&worker, &cid).await && !is_public(&master, &cid).await);
 
     let task = run_task(&alice, &cid).await;
@@ -291,5 +293,46 @@ async fn a_share_opens_one_subtree_until_it_ends() {
     alice.says(&["share", "rm", &id]).await;
     for node in [&master, &worker] {
         assert!(eventually(async || gateway(node, &path).await.0 == 404).await);
+    }
+}
+
+#[tokio::test]
+async fn content_is_kept_whole_when_its_pins_change() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &GATEWAY).await;
+    let alice = User::add(&place, &master, &master, "alice", &[]).await;
+    let add = async |name: &str, options: &[&str]| {
+        file(&place, &format!("{name}/a"));
+        let path = place.path(name);
+        root(&alice.json(&[&["add", "-r", text(&path)], options].concat()).await)
+    };
+    let (published, parent) = (add("one", &["--private"]).await, add("two", &["--private"]).await);
+    let (hidden, public) = (add("three", &["--pin=false"]).await, add("four", &[]).await);
+
+    // Its root alone is public already.
+    alice.says(&["pin", "add", &published, "--direct", "--private=false", "--name", "root"]).await;
+    alice.says(&["pin", "add", &published, "--private=false"]).await;
+    let [_, part, _] = forms(&alice, &parent).await;
+    alice.says(&["pin", "add", &part]).await;
+    alice.says(&["pin", "rm", &parent]).await;
+    alice.says(&["pin", "add", &hidden, "--private"]).await;
+    master.says(&["private", "default", "true"]).await;
+    alice.says(&["pin", "add", &public]).await;
+
+    let are_pinned =
+        |pins: &Value| pins.as_array().unwrap().iter().all(|it| it["status"] == "pinned");
+    let pins = master.until(&["pin", "ls"], are_pinned).await;
+    let private = pins.as_array().unwrap().iter().filter(|it| it["private"] == true);
+    let private = Vec::from_iter(private.map(|it| it["cid"].as_str().unwrap()));
+    assert!(private.contains(&&*part) && private.contains(&&*hidden), "{pins}");
+    assert!(!private.contains(&&*public), "{pins}");
+    for node in [&master, &worker] {
+        node.says(&["store", "gc"]).await;
+    }
+    for root in [&published, &public] {
+        assert!(is_public(&worker, &format!("{root}/a")).await);
+    }
+    for path in [part, format!("{hidden}/a")] {
+        assert!(alice.says(&["cat", &path]).await.contains(CONTENT));
     }
 }

@@ -23,7 +23,7 @@ async fn write_around_backup(place: &Place, admin: &Node, user: &User<'_>) -> St
     admin.says(&["cluster", "backup", text(&place.path("backup"))]).await;
     write("between").await;
     write("after").await;
-    user.says(&["files", "flush"]).await
+    user.says(&["-q", "files", "flush"]).await
 }
 
 async fn assert_only_the_user_has(node: &Node, user: &User<'_>, root: &str) {

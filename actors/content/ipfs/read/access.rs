@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -25,22 +26,33 @@ type Found = Result<Vec<(Cid, Bytes)>, Error>;
 #[derive(Clone, Default)]
 pub struct Access(Option<Arc<Search>>);
 
+#[derive(Default)]
 struct Search {
     audiences: Vec<Audience>,
     /// The audience that has the content; `None` once it is known that none has.
     found: OnceLock<Option<Audience>>,
+    /// The root is public. A private block below it then says nothing about the others.
+    has_public_root: AtomicBool,
+    /// Whether the found audience is the only place to look.
+    is_exact: bool,
 }
 
 impl Access {
     /// For content that may be public, or private in any of these audiences.
     pub fn among(audiences: Vec<Audience>) -> Self {
         let is_public = audiences.is_empty();
-        Self((!is_public).then(|| Arc::new(Search { audiences, found: OnceLock::new() })))
+        Self((!is_public).then(|| Arc::new(Search { audiences, ..Search::default() })))
     }
 
     /// For content that is known to be private in an audience, or public.
     pub fn within(audience: Option<Audience>) -> Self {
-        Self(audience.map(|_| Arc::new(Search { audiences: Vec::new(), found: audience.into() })))
+        Self(audience.map(|_| Arc::new(Search { found: audience.into(), ..Search::default() })))
+    }
+
+    /// Finds no public block.
+    pub fn only(audience: Audience) -> Self {
+        let found = Some(audience).into();
+        Self(Some(Arc::new(Search { found, is_exact: true, ..Search::default() })))
     }
 
     /// The audience in which the content was found.
@@ -55,10 +67,10 @@ impl Access {
 
     /// Spares the search among the members if this node has only a private form of the root.
     pub fn look_here(&self, root: &Cid, is_here: impl Fn(&Cid) -> bool) {
-        let Some(search) = self.0.as_ref().filter(|_| !is_here(&private::public(root))) else {
-            return;
-        };
-        if let Some(audience) = search.audiences.iter().find(|it| is_here(&it.key(root))) {
+        let Some(search) = &self.0 else { return };
+        if is_here(&private::public(root)) {
+            search.has_public_root.store(true, Relaxed);
+        } else if let Some(audience) = search.audiences.iter().find(|it| is_here(&it.key(root))) {
             search.found.get_or_init(|| Some(*audience));
         }
     }
@@ -74,37 +86,39 @@ impl Access {
         let look = |audience, farthest| {
             in_audience(audience, FindBlocks { farthest, ..find.clone() }, ask)
         };
-        let (audiences, found) = match self.0.as_deref() {
-            Some(Search { audiences, found }) if found.get() != Some(&None) => (audiences, found),
-            _ => return in_audience(None, find, ask).await,
+        let Some(search) = self.0.as_deref().filter(|it| it.found.get() != Some(&None)) else {
+            return in_audience(None, find, ask).await;
         };
         let has_first = |blocks: &Found| match blocks {
             Ok(blocks) => blocks.iter().any(|(cid, _)| Some(cid) == find.cids.first()),
             Err(_) => false,
         };
-        if let Some(audience) = self.audience() {
-            let private = look(Some(audience), inside).await;
-            if has_first(&private) {
-                return private;
-            }
-            // Private content may link to public content.
-            let public = look(None, inside).await;
-            return if has_first(&public) { public } else { private };
-        }
-        let mut missed = look(None, inside).await;
-        if has_first(&missed) {
+        let known = self.audience();
+        let mut missed = look(known, inside).await;
+        if has_first(&missed) || search.is_exact {
+            search.has_public_root.fetch_or(known.is_none(), Relaxed);
             return missed;
         }
-        let mut is_certain = true;
-        for some in audiences.chunks(SEARCHED_AT_ONCE) {
-            let looks = Vec::from_iter(some.iter().map(|it| look(Some(*it), inside)));
-            for (audience, private) in some.iter().zip(join_all(looks).await) {
-                if has_first(&private) {
-                    found.get_or_init(|| Some(*audience));
-                    return private;
+        // Private content may link to public content, and another audience may have more of the same DAG.
+        let others = search.audiences.iter().copied().map(Some).filter(|it| *it != known);
+        let others = Vec::from_iter(known.map(|_| None).into_iter().chain(others));
+        let (has_public_root, mut is_certain) =
+            (search.has_public_root.load(Relaxed), known.is_none());
+        for some in others.chunks(SEARCHED_AT_ONCE) {
+            let looks = Vec::from_iter(some.iter().map(|it| look(*it, inside)));
+            for (audience, other) in some.iter().zip(join_all(looks).await) {
+                if has_first(&other) {
+                    if !has_public_root {
+                        search.found.get_or_init(|| *audience);
+                    }
+                    return other;
                 }
-                if !is_absent(&private) {
-                    (missed, is_certain) = (private, false);
+                // An optional search does not tell whether a member was silent.
+                if !(is_absent(&other) || other.is_ok() && has_public_root) {
+                    is_certain = false;
+                    if missed.is_err() {
+                        missed = other;
+                    }
                 }
             }
         }
@@ -113,7 +127,7 @@ impl Access {
         }
         let outside = look(None, find.farthest).await;
         if has_first(&outside) {
-            found.get_or_init(|| None);
+            search.found.get_or_init(|| None);
         }
         outside
     }
