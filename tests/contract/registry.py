@@ -13,7 +13,7 @@ NOT_DRAWN = {
         cluster.rebalance.plan cluster.token.ls deny.ls index.stats index.verify key.export key.ls name.ls node.forecast
         node.moving pin.follows pubsub.ls pubsub.peers pubsub.sub remote.ls remote.status role.advise store.ls
         store.verify swarm.peers swarm.ping user.ls deny.local.ls name.local.ls service.ls service.pin.ls
-        service.pin.show site.ls remote.key.ls
+        service.pin.show site.ls remote.key.ls private.default
     """,
     "it changes no claim, replica or pack": """
         alerts.silence cluster.token.revoke key.import key.rename key.rm name.rm pubsub.pub remote.check routing.provide

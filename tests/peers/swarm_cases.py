@@ -64,7 +64,7 @@ def private_blocks(network):
     public, private = own.add(network.file(10)), own.add(file, "--private")
     assert own.run("cat", private) == file.read_bytes()
     kubo.run("block", "get", public)
-    for cid in [private, own.text("-q", "refs", private).split()[0]]:
+    for cid in [private, own.json("refs", private)[0]["cid"]]:
         assert "deadline" in kubo.error("--timeout=2s", "block", "get", cid)
     own.run("pin", "add", private, "--private=false")
     assert kubo.run("cat", private) == file.read_bytes()
