@@ -54,6 +54,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -100,6 +101,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -110,7 +112,7 @@ class Operations:
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
         :return: A result with ``blocks``, ``bytes``, ``claims_beside``, ``copies``, ``directories``, ``dropped``,
-            ``files``, ``index``, ``needed``, ``root``, ``skipped``, ``symlinks``, ``unverified``.
+            ``files``, ``index``, ``needed``, ``private``, ``root``, ``skipped``, ``symlinks``, ``unverified``.
         """
 
     @forwarded
@@ -134,6 +136,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         pin_roots: bool = True,
+        private: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
@@ -159,6 +162,7 @@ class Operations:
             strings.
         :param name: The pins' name.
         :param pin_roots: Whether to pin the roots; otherwise unreferenced blocks are kept for ``storage.gc_grace``.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
@@ -803,6 +807,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         pin_roots: bool = True,
+        private: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
@@ -831,6 +836,7 @@ class Operations:
             strings.
         :param name: The pins' name.
         :param pin_roots: Whether to pin the roots; otherwise unreferenced blocks are kept for ``storage.gc_grace``.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
@@ -1119,6 +1125,16 @@ class Operations:
         """
 
     @forwarded
+    def files_private(self, private: bool, *, correlation_id: str | None = None) -> Result:
+        """Make the caller's mutable files private, or public.
+
+        Runs ``files.private``.
+
+        :param private: With false, anybody who knows a CID can read the files.
+        :return: A result with ``revision``, ``root``.
+        """
+
+    @forwarded
     def files_read(
         self,
         path: str,
@@ -1176,7 +1192,7 @@ class Operations:
 
         :param path: An absolute path. ``files.stat`` also accepts ``/ipfs/CID/name/…``.
         :return: A result with ``cid``, ``dag_size_bytes``, ``kind``, ``links``, ``mode``, ``mtime_ns``,
-            ``mtime_s``, ``size_bytes``.
+            ``mtime_s``, ``private``, ``size_bytes``.
         """
 
     @forwarded
@@ -1435,6 +1451,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -1477,6 +1494,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -1517,6 +1535,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -1556,6 +1575,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -1598,6 +1618,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -1640,6 +1661,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -1683,6 +1705,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -1725,6 +1748,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -1760,6 +1784,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
+        private: bool | None = None,
         remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
@@ -1783,6 +1808,8 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param private: Whether only its owner and administrators may read it. Default: yes if the caller has the
+            CID pinned only privately, and otherwise as ``private.default`` says.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         """
@@ -1816,6 +1843,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -1855,6 +1883,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -1923,6 +1952,7 @@ class Operations:
         expires_ms: int | None = None,
         kind: Literal["unknown", "file", "directory", "symlink"] = "unknown",
         origin: int | None = None,
+        private: bool | None = None,
         remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
@@ -1948,6 +1978,8 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param private: Whether only its owner and administrators may read it. Default: yes if the caller has the
+            CID pinned only privately, and otherwise as ``private.default`` says.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         """
@@ -2147,6 +2179,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
+        private: bool | None = None,
         remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
@@ -2170,6 +2203,8 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param private: Whether only its owner and administrators may read it. Default: yes if the caller has the
+            CID pinned only privately, and otherwise as ``private.default`` says.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         """
@@ -2246,6 +2281,7 @@ class Operations:
         pin: bool | None = None,
         preserve_mode: bool = False,
         preserve_mtime: bool = False,
+        private: bool | None = None,
         profile: str | None = None,
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
@@ -2288,6 +2324,7 @@ class Operations:
             Default: true.
         :param preserve_mode: Preserve the modes of files and directories.
         :param preserve_mtime: Preserve the modification times of files, directories and symbolic links.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param profile: The import profile, by name. Default: the node's setting.
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
@@ -2400,6 +2437,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         pin_roots: bool = True,
+        private: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
@@ -2425,6 +2463,7 @@ class Operations:
             strings.
         :param name: The pins' name.
         :param pin_roots: Whether to pin the roots; otherwise unreferenced blocks are kept for ``storage.gc_grace``.
+        :param private: Whether only its owner and administrators may read it. Default: as ``private.default`` says.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
@@ -2766,6 +2805,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
+        private: bool | None = None,
         remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
@@ -2792,10 +2832,12 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param private: Whether only its owner and administrators may read it. Default: yes if the caller has the
+            CID pinned only privately, and otherwise as ``private.default`` says.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -2819,7 +2861,7 @@ class Operations:
         :param cid: The root CID of the DAG.
         :param remote: Default: the pin's remote, the default remote, or the only one.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -2892,7 +2934,7 @@ class Operations:
         :param replicas_max: Target number of replicas; the cluster's default if omitted.
         :param replicas_min: Minimum number of replicas; the cluster's default if omitted.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -2985,7 +3027,7 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -2998,7 +3040,7 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -3077,7 +3119,7 @@ class Operations:
         :param replicas_min: Minimum number of replicas.
         :param unset: Metadata keys to remove.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -3090,7 +3132,7 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -3135,7 +3177,7 @@ class Operations:
         :param source: Which claim is meant if several sources use the name.
         :param unpin: Remove the claim on ``from`` once ``to`` has its minimum number of replicas.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -3145,6 +3187,7 @@ class Operations:
         self,
         cid: str,
         *,
+        private: bool | None = None,
         replicas_live: int = 0,
         status: Literal["pinned", "partial", "pinning", "surplus", "failed"] | None = None,
         within_ms: int = 0,
@@ -3155,11 +3198,12 @@ class Operations:
         Runs ``pin.wait``.
 
         :param cid: The root CID of the DAG.
+        :param private: Whether the private pin is meant, where the CID has a public one too.
         :param replicas_live: Its last seen number of live replicas.
         :param status: Its last seen status; if omitted, the call returns immediately.
         :param within_ms: How long to wait for a change, in milliseconds; at most ``PinWaitRequest::WITHIN_MAX_MS``.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
             ``unavailable``.
         """
@@ -3187,6 +3231,32 @@ class Operations:
     @forwarded
     def prefetch(self, key: Any, *, correlation_id: str | None = None) -> Result:
         """Fetches content into memory."""
+
+    @forwarded
+    def private_default(self, *, correlation_id: str | None = None) -> Result:
+        """Show whether new content is private by default.
+
+        Runs ``private.default``.
+
+        :return: A result with ``cluster``, ``users``.
+        """
+
+    @forwarded
+    def private_default_set(
+        self,
+        *,
+        private: bool | None = None,
+        user: str | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Change whether new content is private by default, for the cluster or for a user.
+
+        Runs ``private.default.set``.
+
+        :param private: Null removes the default: a user then has the cluster's, and that is false.
+        :param user: The user's name; without it, the cluster's default changes.
+        :return: A result with ``cluster``, ``users``.
+        """
 
     @forwarded
     def pubsub_ls(self, *, correlation_id: str | None = None) -> Result:
@@ -3613,6 +3683,36 @@ class Operations:
         :param service: The remote's name.
         :param id: The service's request ID.
         :return: A result with ``cid``, ``delegates``, ``id``, ``name``, ``status``.
+        """
+
+    @forwarded
+    def share_create(self, path: str, *, expires_in_ms: int | None = None, correlation_id: str | None = None) -> Result:
+        """Create a gateway link to a subtree, which may be private.
+
+        Runs ``share.create``.
+
+        :param path: ``CID/name/…``, ``/ipfs/CID/name/…``, or an absolute path in the mutable files.
+        :param expires_in_ms: Milliseconds until the link stops working. Default: 7 days.
+        :return: A result with ``info``, ``link``.
+        """
+
+    @forwarded
+    def share_ls(self, *, correlation_id: str | None = None) -> Result:
+        """List shares.
+
+        Runs ``share.ls``.
+
+        :return: A result with ``items``.
+        """
+
+    @forwarded
+    def share_rm(self, id: str, *, correlation_id: str | None = None) -> Result:
+        """Revoke a share.
+
+        Runs ``share.rm``.
+
+        :param id: As ``share.ls`` shows it.
+        :return: A result with ``cid``, ``created_ms``, ``expires_ms``, ``id``, ``owner``, ``path``.
         """
 
     @forwarded
