@@ -181,8 +181,8 @@ async fn knowing_a_cid_gives_no_access() {
     let task = run_task(&alice, &cid).await;
     assert_no_internal_cid(&task.to_string());
     let result = task["result"].as_str().unwrap_or_else(|| panic!("{task}"));
-    assert_eq!(alice.says(&["cat", result]).await.matches(CONTENT).count(), 2);
-    bob.run(&["cat", result]).await.refused(3, "E_NOT_FOUND", &[]);
+    assert_eq!(alice.says(&["cat", &format!("{result}/concat")]).await.matches(CONTENT).count(), 2);
+    bob.run(&["ls", result]).await.refused(3, "E_NOT_FOUND", &[]);
     assert!(!is_public(&worker, result).await);
 }
 
@@ -320,7 +320,7 @@ async fn content_is_kept_whole_when_its_pins_change() {
     alice.says(&["pin", "add", &public]).await;
 
     let are_pinned =
-        |pins: &Value| pins.as_array().unwrap().iter().all(|it| it["status"] == "pinned");
+        |pins: &Value| pins.as_array().unwrap().iter().all(|it| it["replicas_live"] == 2);
     let pins = master.until(&["pin", "ls"], are_pinned).await;
     let private = pins.as_array().unwrap().iter().filter(|it| it["private"] == true);
     let private = Vec::from_iter(private.map(|it| it["cid"].as_str().unwrap()));

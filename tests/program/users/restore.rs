@@ -27,7 +27,8 @@ async fn write_around_backup(place: &Place, admin: &Node, user: &User<'_>) -> St
 }
 
 async fn assert_only_the_user_has(node: &Node, user: &User<'_>, root: &str) {
-    let pin = node.until(&["pin", "status", root], |pin| pin["status"] == "pinned").await;
+    let pin =
+        node.until(&["pin", "status", root], |pin| pin["replicas_live"].as_u64() > Some(0)).await;
     assert_eq!(pin["claims"][0]["owner"], json!({ "user": 1 }), "{pin}");
     let pins = node.json(&["pin", "ls", "--name", "recovered"]).await;
     assert_eq!(
