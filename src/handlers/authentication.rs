@@ -5,7 +5,7 @@ use ipfs_kit_core::access::{Credential, Need, Principal, Scope};
 use ipfs_kit_core::accounts::Invalid;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing, Operation};
+use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing};
 
 use crate::joining::former_accounts;
 use crate::refusals::token_failure;
@@ -73,10 +73,7 @@ pub async fn authorise_forwarded(
             authenticate(ctx, caller)?
         }
     };
-    // The lists of a task are pinned for whoever submits it. Its results could hold the same bytes.
-    let is_list = [ops::PinAdd::NAME, ops::PinPush::NAME].contains(&name)
-        && verified.principal.has(Scope::Tasks);
-    check_need(verified, if is_list { Need::Tasks } else { need }, name)
+    check_need(verified, need, name)
 }
 
 fn check_need(caller: Caller, need: Need, name: &str) -> Result<Caller, Failure> {

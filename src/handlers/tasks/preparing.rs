@@ -11,6 +11,7 @@ use ipfs_kit_actors::api::{AddOptions, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_content::{glob, name};
+use ipfs_kit_core::access::Scope;
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
@@ -85,8 +86,11 @@ impl Handles<ops::TaskRun, Caller> for Context {
         };
         let replicas_max =
             spec.results.replicas.filter(|_| self.role.read(|role| *role) == Role::Leecher);
+        // The token need not have the pin scope, and a leecher cannot act for its user without it.
+        let may_pin = caller.principal.has(Scope::Pin) && self.level().has(Feature::Delegation);
         let owner = match caller.principal.user() {
-            Some(_) if self.level().has(Feature::Delegation) => caller.anew(),
+            Some(user) if self.is_trusted(self.local_caller()) => self.caller_for(Some(user)),
+            Some(_) if may_pin => caller.anew(),
             _ => self.local_caller(),
         };
         let is_private = is_private || is_default(self, caller) && writable(self, caller).is_ok();
