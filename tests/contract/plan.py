@@ -60,7 +60,9 @@ def draw_history(seed: int) -> Iterator[Step]:
     """A history uses only a few of the features, users, DAGs and names, so that its requests collide."""
     rng = random.Random(f"history {seed}")
     features = ("native", "store", *rng.sample(["kubo", "cluster", "pinning"], rng.choice([1, 1, 2])))
-    features += tuple(rng.sample(["files", "follow", "site", "task", "remote", "remote", "private"], rng.choice([1, 2])))
+    features += tuple(
+        rng.sample(["files", "follow", "site", "task", "remote", "remote", "private"], rng.choice([1, 2]))
+    )
     users = rng.choice(
         [[OPERATOR], [OPERATOR], [OPERATOR, OPERATOR, *USERS]] + [[USERS[0]]] * ("remote" not in features)
     )
