@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::ops::RemoteKeyIds;
 use ipfs_kit_core::ops::{self, Handles, RemoteChecked, RemoteProbeResult, RemoteRequest};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 use ipfs_kit_handlers::remote_claims::ask_for_remote;
@@ -14,6 +15,7 @@ use ipfs_kit_handlers::{Caller, Context};
 use crate::Remotes;
 use crate::catalogs::{masters, open_client, remote_client};
 use crate::keys::check_own_keys;
+use crate::keys::own_keys;
 
 const PROBE_WITHIN: Duration = Duration::from_secs(14);
 
@@ -71,7 +73,9 @@ impl Handles<ops::RemoteCheck, Caller> for Remotes {
             others.push(probe_from(cluster, master, &request));
         }
         let own = async {
-            let has_none = matches!(open_client(&self.ctx, &remote).await, Ok(None));
+            let has_none = matches!(open_client(&self.ctx, &remote).await, Ok(None))
+                || remote.is_encrypted()
+                    && matches!(own_keys(&self.ctx, &remote.name).await, RemoteKeyIds { ids, error: None } if ids.is_empty());
             if has_none && !needs_credentials {
                 None
             } else {

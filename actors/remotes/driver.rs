@@ -116,7 +116,7 @@ pub fn failing_remotes(service: &Remotes) -> Vec<(String, String)> {
         let problem = match (memory.error(), memory.failing_pins(1).pop()) {
             (Some(error), _) => error.reason,
             _ if damaged > 0 => format!("{damaged} packs are missing or corrupt"),
-            (None, Some(pin)) => format!("{} cannot be copied: {}", pin.cid, pin.reason),
+            (None, Some(pin)) => format!("{} cannot be copied: {}", pin.cid.public(), pin.reason),
             _ if needs_reconcile => {
                 "the cluster was restored, so copies of mutable files, backups and deletions wait until it is reconciled"
                     .to_owned()

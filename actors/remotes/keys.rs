@@ -13,9 +13,11 @@ use ipfs_kit_core::ops::{
     self, Handles, RemoteKey, RemoteKeyIds, RemoteKeyList, RemoteKeyRequest, RemoteReencrypted,
     RemoteRequest,
 };
-use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::remote::catalog::PackState;
-use ipfs_kit_core::remote::encryption::{Encryption, needed_keys, outdated_packs, packs_by_key};
+use ipfs_kit_core::records::{TableId, Write};
+use ipfs_kit_core::remote::catalog::Catalog;
+use ipfs_kit_core::remote::encryption::{
+    Encryption, needed_keys, outdated_packs, packs_by_key, reencryption_row,
+};
 use ipfs_kit_core::remote::objects::{BACKUPS, MARKERS, RemoteObject};
 use ipfs_kit_core::remote::{KeyId, Remote, RemoteError, RemoteFault};
 use ipfs_kit_handlers::records::{read_records, write_records};
@@ -23,11 +25,13 @@ use ipfs_kit_handlers::waiting::check_level;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Remotes;
+use crate::backup::store_backup;
 use crate::catalogs::{
-    Stopped, check_may_manage_remotes, encryption_of, list_all, mark_packs, masters, read_back,
-    read_catalog, remote_client, remote_named,
+    Stopped, check_may_manage_remotes, encryption_of, list_all, masters, read_back, read_catalog,
+    remote_client, remote_named,
 };
 use crate::files::read_marker;
+use crate::upkeep::reencrypt_next;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
@@ -35,7 +39,7 @@ const REQUESTS_AT_ONCE: usize = 16;
 
 const ADD_KEY: &str = "set the same encryption_key in the remote's section of remotes.credentials_file on every master";
 
-async fn own_keys(ctx: &Context, name: &str) -> RemoteKeyIds {
+pub(crate) async fn own_keys(ctx: &Context, name: &str) -> RemoteKeyIds {
     match ctx.remote_clients.key_ids(name.to_owned()).await {
         Ok(ids) => RemoteKeyIds { ids, error: None },
         Err(error) => RemoteKeyIds { ids: Vec::new(), error: Some(error) },
@@ -230,23 +234,33 @@ impl Handles<ops::RemoteKeyRotate, Caller> for Remotes {
         let rotated = Encryption { key_id: request.key.0, ..encryption };
         let write = Encryption::write(Some(&rotated), &remote.prefix, Some(revision));
         write_records(&self.ctx, TableId::REMOTE_ENCRYPTION, vec![write], caller).await?;
+        // Restoring the latest backup must not make the former key current again.
+        let backs_up =
+            |it: &Catalog| remote.policy.backup_every_ms.is_some() && !it.needs_reconcile();
+        if read_catalog(&self.ctx, &remote, backs_up) == Some(true) {
+            store_backup(self, &remote).await.map_err(|stopped| {
+                stopped
+                    .failure(&remote)
+                    .hint("the key is rotated, but no backup says so yet; run `remote.backup`")
+            })?;
+        }
         Ok(request)
     }
 }
 
 async fn reencrypt(
-    ctx: &Context,
+    service: &Remotes,
     remote: &Remote,
     current: KeyId,
 ) -> Result<RemoteReencrypted, Stopped> {
+    let ctx = &*service.ctx;
     let client = &*remote_client(ctx, remote).await?;
-    // Their pins are uploaded again, as for any sparse pack, and they are deleted once nothing uses them.
     let packs = read_catalog(ctx, remote, |it| outdated_packs(it, current)).unwrap_or_default();
-    mark_packs(ctx, remote, &packs, PackState::Sparse).await?;
+    reencrypt_next(service, remote).await?;
     let rewrite = |(listed, _): (ListedObject, KeyId)| async move {
         let body = match read_marker(client, &listed).await {
-            // A newer marker has replaced it.
-            Err(error) if error.fault == RemoteFault::Missing => return Ok(()),
+            // A newer marker has replaced it, or will with the next change.
+            Err(error) if error.is_damage() => return Ok(()),
             body => body?,
         };
         let object = RemoteObject::named(listed.name);
@@ -269,6 +283,9 @@ impl Handles<ops::RemoteKeyReencrypt, Caller> for Remotes {
         check_may_manage_remotes(&self.ctx, caller)?;
         let (remote, encryption, _) = encrypted_remote(&self.ctx, &request.name).await?;
         check_reconciled(&self.ctx, &remote)?;
-        reencrypt(&self.ctx, &remote, encryption.key()).await.map_err(|it| it.failure(&remote))
+        let value = Some(encryption.key_id.to_vec().into());
+        let write = Write { key: reencryption_row(&remote.prefix), value, expected: None };
+        write_records(&self.ctx, TableId::REMOTE_ENCRYPTION, vec![write], caller).await?;
+        reencrypt(self, &remote, encryption.key()).await.map_err(|it| it.failure(&remote))
     }
 }

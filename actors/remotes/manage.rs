@@ -191,6 +191,7 @@ impl Handles<ops::RemoteStatus, Caller> for Remotes {
             let memory = self.of(&item.remote);
             (item.error, item.failing_pins) =
                 (memory.error(), memory.failing_pins(FAILING_PINS_SHOWN));
+            item.error_is_warning = memory.only_keys_fail();
         }
         Ok(RemoteUsageList { items })
     }

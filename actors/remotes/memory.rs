@@ -175,6 +175,11 @@ impl RemoteMemory {
         self.errors.read(|errors| errors.values().next().cloned())
     }
 
+    /// Whether the check of the masters' keys is all that fails.
+    pub(crate) fn only_keys_fail(&self) -> bool {
+        self.errors.read(|errors| errors.keys().eq([&Activity::Keys]))
+    }
+
     /// Some of the pins that keep failing.
     pub(crate) fn failing_pins(&self, max: usize) -> Vec<FailingPin> {
         let failing = |(cid, retry): (&Cid, &Retry)| {

@@ -84,8 +84,9 @@ impl<'a> Packer<'a> {
         service: &'a Remotes,
         remote: &'a Remote,
         class: SizeClass,
-        roots: Vec<Cid>,
+        mut roots: Vec<Cid>,
     ) -> Self {
+        roots.sort_by_key(Cid::is_private);
         let (memory, roots, recent) = (service.of(remote), roots.into(), VecDeque::new());
         Self {
             service,
@@ -109,10 +110,16 @@ impl<'a> Packer<'a> {
             self.recent.pop_front();
         }
         self.recent.push_back(BTreeMap::new());
-        let mut pins = Vec::new();
+        let (mut pins, mut is_private) = (Vec::new(), false);
         let mut resumed = self.current.take().filter(|it| self.is_due(&it.pin.root));
         while !writer.is_full() && self.failures < FAILURES_MAX {
             let Some(mut current) = resumed.take().or_else(|| self.begin()) else { break };
+            // Other programs reject a whole CAR that has one private block.
+            if !writer.is_empty() && current.pin.root.is_private() != is_private {
+                self.current = Some(current);
+                break;
+            }
+            is_private = current.pin.root.is_private();
             match self.fill(&mut current, id, &mut writer).await {
                 Ok(()) if current.walk.is_done() => pins.push(current.pin),
                 Ok(()) => self.current = Some(current),

@@ -67,7 +67,8 @@ fn may_read_packs(ctx: &Context, caller: Caller) -> bool {
 
 async fn read_through_master(ctx: &Context, request: RemoteCids) -> FromRemotes {
     let audience = request.cids.first().and_then(|cid| cid.audience());
-    let token = audience.and_then(|it| ctx.cluster.grants.read(|grants| grants.get(&it).copied()));
+    let token =
+        audience.and_then(|it| ctx.cluster.members.grants.read(|grants| grants.get(&it).copied()));
     let node = ctx.local_caller();
     let caller = token.map_or(node, |token| node.presenting(Credential::Token(token)));
     let check = |PushedBlocks(blocks)| {

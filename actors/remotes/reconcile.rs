@@ -213,7 +213,7 @@ async fn adopt_files(
         };
         page.pinned += pinned;
         if !is_kept && (pinned > 0 || claims.iter().any(|it| it.source == Source::Recovered)) {
-            page.files_pinned.insert(marker.namespace, marker.root);
+            page.files_pinned.insert(marker.namespace, marker.root.public());
         } else if may_adopt {
             page.files.push(marker.namespace);
         }
@@ -342,8 +342,8 @@ async fn pin_adopted(
     Ok(pinned)
 }
 
-/// A permanent, recursive claim on a root. It is archived, unless it takes the place of a claim: one that a member
-/// has recovered, or the shared one of a standalone node.
+/// A permanent, recursive claim on a root. It is archived, unless it is a user's, which cannot be, or takes the place
+/// of a claim: one that a member has recovered, or the shared one of a standalone node.
 fn adopted(cid: Cid, owner: Owner, state: &ClusterState) -> PinAddRequest {
     let (claims, shared) =
         (state.claims(&cid), state.shared_claim(&cid).filter(|_| owner == Owner::Cluster));
@@ -363,6 +363,8 @@ fn adopted(cid: Cid, owner: Owner, state: &ClusterState) -> PinAddRequest {
             constraint: old.constraint,
             ..new
         },
-        None => PinAddRequest { replicas_max: Some(0), ..new },
+        None if owner == Owner::Cluster => PinAddRequest { replicas_max: Some(0), ..new },
+        // A restored cluster may have only its master.
+        None => PinAddRequest { replicas_min: Some(1), replicas_max: Some(1), ..new },
     }
 }

@@ -3,6 +3,7 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
+use ipfs_kit_core::remote::encryption::next_to_reencrypt;
 use ipfs_kit_core::remote::objects::PackId;
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{Remote, RemoteError, upkeep};
@@ -39,8 +40,22 @@ pub(crate) async fn keep_up(service: &Remotes, remote: &Remote) -> Result<(), St
     let (expired, sparse) = due.unwrap_or_default();
     mark_packs(&service.ctx, remote, &expired, PackState::Deleting).await?;
     mark_packs(&service.ctx, remote, &sparse, PackState::Sparse).await?;
+    reencrypt_next(service, remote).await?;
     delete_packs(service, remote).await?;
     backed_up
+}
+
+/// Their pins are uploaded again, as for any sparse pack, and they are deleted once nothing uses them.
+pub(crate) async fn reencrypt_next(service: &Remotes, remote: &Remote) -> Result<(), Stopped> {
+    let (ctx, failing) = (&*service.ctx, service.of(remote).failing_pins(usize::MAX));
+    let packs = ctx.consensus().state.read(|state| {
+        let catalog = state.remotes().with_prefix(&remote.prefix).ok()?;
+        // The packs of pins that cannot be copied must not hold up the others.
+        let stuck: usize = failing.iter().map(|pin| catalog.packs_of(&pin.cid).count()).sum();
+        Some(next_to_reencrypt(state.records(), catalog, REWRITTEN_MAX + stuck))
+    });
+    mark_packs(ctx, remote, &packs.unwrap_or_default(), PackState::Sparse).await?;
+    Ok(())
 }
 
 async fn delete_packs(service: &Remotes, remote: &Remote) -> Result<(), Stopped> {

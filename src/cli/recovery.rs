@@ -22,7 +22,7 @@ use super::members::node_id;
 use super::output::{Column, Format, Output, Show, display_time, text};
 use super::plain::say;
 use super::progress::Verbosity;
-use super::remote::restore::{Backup, download_backup};
+use super::remote::restore::{Backup, download_backup, keys_of};
 use super::session::{Session, confirm, to_value, warn};
 use super::source::Source;
 
@@ -161,11 +161,15 @@ async fn restore<W: Write>(
     settings: &Settings,
     args: &RestoreArgs,
 ) -> VerbResult {
+    let mut keys = None;
     let (mut state, origin) = match (&args.file, &args.remote) {
         (Some(file), _) => (read(file)?, None),
         (None, Some(url)) => {
-            let Backup { remote, url, bytes, hint } = download_backup(settings, url, args).await?;
-            (parse(&bytes, &url, Code::Corrupt, &hint)?, Some((remote, url)))
+            let Backup { remote, url, bytes, hint, keys: held } =
+                download_backup(settings, url, args).await?;
+            let state = parse(&bytes, &url, Code::Corrupt, &hint)?;
+            keys = keys_of(&state, &remote, &held);
+            (state, Some((remote, url)))
         }
         (None, None) => return Err(CliError::new(Code::Usage, "no backup is given").into()),
     };
@@ -200,8 +204,22 @@ async fn restore<W: Write>(
         result["remote"] = json!(remote);
         result["backup"] = json!(url);
     }
+    let mut done = Done::Fully;
+    if let Some((current, missing)) = keys {
+        prose.push_str(&format!(
+            "new objects use the key {current}; if it was rotated since, rotate it again\n"
+        ));
+        if !missing.is_empty() {
+            let ids = missing.join(", ");
+            prose.push_str(&format!(
+                "not readable: the packs with the keys {ids}; add those to the credentials\n"
+            ));
+            done = Done::Degraded;
+        }
+        (result["key"], result["missing_keys"]) = (json!(current), json!(missing));
+    }
     tell(globals, output, &result, &prose)?;
-    Ok(Done::Fully)
+    Ok(done)
 }
 
 /// What the backup has and the new cluster has not.
@@ -241,7 +259,8 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
             Some((namespace, _)) => format!("{namespace} before an earlier restore"),
             None => name.clone(),
         };
-        let request = json!({"from": format!("/ipfs/{root}"), "to": "/", "replace": true});
+        let request =
+            json!({"from": format!("/ipfs/{}", root.public()), "to": "/", "replace": true});
         lines.push(format!(
             "this node had another root of the mutable files of {namespace}, which is pinned; if it is newer than the \
              backup, their owner gets it back with ipfs-kit call files.cp '{request}'"

@@ -197,7 +197,8 @@ async fn remote_problem(ctx: &Context, pin: &PinInfo) -> Option<String> {
         .filter(|it| pin.remotes.iter().any(|copy| copy.remote == it.remote.name));
     own.find_map(|usage| {
         let failing = usage.failing_pins.into_iter().find(|failing| failing.cid == pin.cid);
-        usage.error.map(|error| error.reason).or(failing.map(|failing| failing.reason))
+        let error = usage.error.filter(|_| !usage.error_is_warning);
+        error.map(|error| error.reason).or(failing.map(|failing| failing.reason))
     })
 }
 

@@ -26,7 +26,7 @@ pub const S3_OPTIONS: [&str; 8] = [
     "ca_bundle",
 ];
 /// The only key that may repeat. Its values are joined with commas.
-pub(crate) const ENCRYPTION_KEY: &str = "encryption_key";
+pub const ENCRYPTION_KEY: &str = "encryption_key";
 const OTHER_KEYS: [&str; 5] = ["token", "key", "delegation", "delegation_file", ENCRYPTION_KEY];
 
 /// Secrets by their keys, such as `access_key_id` or `token`.

@@ -12,6 +12,8 @@ use ipfs_kit_core::remote::{KeyId, RemoteError, RemoteFault};
 use ring::aead::{Aad, LessSafeKey, NONCE_LEN, Nonce};
 
 mod keys;
+#[cfg(feature = "testkit")]
+pub mod testkit;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -139,6 +141,12 @@ impl Keyring {
     ) -> Result<Bytes, EncryptionError> {
         // The first frame's key opens all, so frames of another upload fail.
         let cipher = self.cipher(&frames, name)?;
+        // A cut that leaves a last frame without content would hide that frame from every range.
+        let last_bytes = (stored_bytes % FRAME_BYTES as u64) as usize;
+        if stored_bytes > FRAME_BYTES as u64 && (1..=HEADER_BYTES + TAG_BYTES).contains(&last_bytes)
+        {
+            return Err(EncryptionError::Altered);
+        }
         let (first, mut written) = (plain.start / PLAIN_BYTES as u64, 0);
         for (number, start) in (first..).zip((0..frames.len()).step_by(FRAME_BYTES)) {
             let end = frames.len().min(start + FRAME_BYTES);

@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 
 use reqwest::{StatusCode, Url};
 
+pub use crate::encryption::testkit as encryption;
 use crate::ini::{Entry, entries};
 use crate::pinning::objects::PinResults;
 use crate::pinning::service::{Service, check_id};

@@ -121,6 +121,8 @@ pub const TARGETS: &[Target] = &[
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),
     #[cfg(feature = "http")]
+    target("remote_frames", remote::frames, remote::frames_seeds),
+    #[cfg(feature = "http")]
     target("remote_ini", remote::ini, remote::ini_seeds),
     #[cfg(feature = "http")]
     target("remote_response", remote::response, remote::response_seeds),

@@ -79,7 +79,7 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     # It has the bucket's credentials but no key, so it reads through the master.
     worker = site.joiner(master, "worker", "w1")
     site.join(worker)
-    master.run("remote", "check", REMOTE)
+    worker.run("remote", "check", REMOTE)
     tree, page = site.directory({"large": 3 * MIB + 17, "empty": 0}), site.directory({"index.html": KIB})
     (tree / "private-file-name").write_bytes(TEXT * 1000)
     cid = master.add(tree, "--name", "private-pin-name", "--replicas", 0)
@@ -94,6 +94,9 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     private_files = [site.network.file(2 * MIB), site.network.file(100 * KIB)]
     private_cids = [master.add(private_files[0], "--private", "--replicas", 0)]
     master.run("files", "private", "true")
+    master.run("user", "add", "owner")
+    owner, owned = site.network.path(), site.network.file(KIB)
+    owner.write_bytes(master.run("-q", "api", "token", "create", "owner", "--user", "owner", "--scope", "pin"))
     older_root = write_and_wait(site, master, "/private-path")
     backup = master.json("remote", "backup", REMOTE)["name"]
     pins, records = state_of(master)
@@ -102,6 +105,10 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     later = site.network.file(100 * KIB)
     later_cid = master.add(later, "--replicas", 0)
     private_cids.append(master.add(private_files[1], "--private", "--replicas", 0))
+
+    private_cids.append(master.text("-q", "--token-file", owner, "add", owned, "--private"))
+    private_files.append(owned)
+    master.wait_until_stored(private_cids[-1])
 
     site.wait_until_empty(MIB)
     for node in master, worker:
@@ -135,6 +142,7 @@ def encrypted_bucket_and_key_restore_everything(site: Site) -> None:
     assert [restored.text("files", "read", it) for it in ("/private-path", "/later")] == ["/private-path", "/later"]
     for private_cid, expected in zip(private_cids, private_files, strict=True):
         site.assert_content(restored, private_cid, expected)
+    assert restored.run("--token-file", owner, "cat", private_cids[-1]) == owned.read_bytes()
     restored.run("user", "add", "other")
     token = site.network.path()
     token.write_bytes(restored.run("-q", "api", "token", "create", "other", "--user", "other", "--scope", "read"))
@@ -225,7 +233,11 @@ def encrypted_objects_that_were_changed_are_detected(site: Site) -> None:
         assert restored.error_code(*command) == "E_CORRUPT"
     downgraded = site.prefix.replace(".enc/", "/")
     site.bucket.put(downgraded + backup, (plain / backup).read_bytes())
-    assert restored.error_code(*command, "--prefix", Path(downgraded).name) == "E_CONFIG"
+    renamed = downgraded.replace(f"/{REMOTE}-", "/other-")
+    site.bucket.put(renamed + backup, (plain / backup).read_bytes())
+    for prefix in downgraded, renamed:
+        code, text = failure(restored, *command, "--prefix", Path(prefix).name)
+        assert code == "E_CONFIG" and "is not encrypted" in text, text
 
 
 def encrypted_keys_are_rotated(site: Site) -> None:
@@ -243,6 +255,9 @@ def encrypted_keys_are_rotated(site: Site) -> None:
     assert node.error_code("remote", "key", "rotate", REMOTE, id_of(new)) == "E_CONFIG"
     assert give(site, node, old, new).error_code("remote", "key", "rotate", REMOTE, new) == "E_USAGE"
     node.run("remote", "key", "rotate", REMOTE, id_of(new))
+    early = give(site, site.node("early"), new)
+    report = early.json("cluster", "restore", "--remote", URL, *site.location, status=4)
+    assert (report["key"], report["missing_keys"]) == (id_of(new), [id_of(old)]), report
     packs = site.packs()
     second_cid = node.add(second, "--replicas", 0)
     added = [site.bucket.get(site.prefix + name)[4:12].hex() for name in site.packs().keys() - packs.keys()]
@@ -277,6 +292,13 @@ def encrypted_packs_are_decrypted_without_a_cluster(site: Site) -> None:
     master, key = encrypted_master(site)
     tree = site.directory({"large": 2 * MIB + 1, "a/small": KIB})
     cid = master.add(tree, "--replicas", 0, "--remote", REMOTE)
+    # They are due together, and must not share a pack.
+    files = [site.network.file(KIB) for _ in range(2)]
+    public_cid, private_cid = (
+        master.add(it, *more, "--remote", REMOTE) for it, more in zip(files, ([], ["--private"]), strict=True)
+    )
+    for it in public_cid, private_cid:
+        master.wait_until_stored(it)
     backup, wrong, plain = master.json("remote", "backup", REMOTE)["name"], new_key(master), site.network.path()
     master.destroy()
     # From here on it has no data directory, only variables.
@@ -290,9 +312,12 @@ def encrypted_packs_are_decrypted_without_a_cluster(site: Site) -> None:
     assert master.error_code(*command) == "E_CONFIG" and not plain.exists()
     master.environment[variable] = key
     written = master.json(*command)["written"]
-    assert digests(plain).keys() == site.packs().keys() | site.objects("backups").keys()
+    names = {it.replace("private/", "packs/") for it in digests(plain)}
+    assert names == site.packs().keys() | site.objects("backups").keys()
     assert (master.json(*command)["existing"], plain.stat().st_mode & 0o777) == (written, 0o700)
-    import_into_kubo(site, map(Path.read_bytes, (plain / "packs").iterdir()), {cid: tree})
+    import_into_kubo(site, map(Path.read_bytes, (plain / "packs").iterdir()), {cid: tree, public_cid: files[0]})
+    assert not any(files[1].read_bytes() in it.read_bytes() for it in (plain / "packs").iterdir())
+    import_into_kubo(site, map(Path.read_bytes, (plain / "private").iterdir()), {private_cid: files[1]})
     assert site.node("restored", "--role", "master").json("cluster", "restore", plain / backup)["pins"] >= 1
 
 

@@ -5,13 +5,15 @@ use std::io::Write;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use bytes::Bytes;
 use ipfs_kit_client::left_out::LeftOut;
 use ipfs_kit_client::staging::Staging;
 use ipfs_kit_config as config;
-use ipfs_kit_content::pack::PACK_BYTES_MAX;
+use ipfs_kit_content::pack::{self, Entry, PACK_BYTES_MAX, PackWriter};
+use ipfs_kit_content::private;
 use ipfs_kit_core::cluster::backup::BACKUP_BYTES_MAX;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::remote::objects::{BACKUPS, MARKERS, PACKS};
+use ipfs_kit_core::remote::objects::{BACKUPS, MARKERS, Marker, PACKS, PackId};
 use serde::Serialize;
 
 use super::bucket::with_left_out;
@@ -32,6 +34,9 @@ static FIELDS: &[Column] = &[
 /// The directories, each with the limit of its objects. Indexes are of no use without a cluster.
 const DIRECTORIES: [(&str, u64); 3] =
     [(PACKS, PACK_BYTES_MAX as u64), (BACKUPS, BACKUP_BYTES_MAX), (MARKERS, 1 << 20)];
+
+/// Where packs of private content go, so that nobody publishes them along with the others.
+const PRIVATE: &str = "private";
 
 #[derive(Default, Serialize)]
 struct Report {
@@ -67,15 +72,17 @@ pub(crate) async fn run<W: Write>(
     let mut progress = Progress::items(1, globals.verbosity());
     for (directory, bytes_max) in DIRECTORIES {
         for file in remote.list(directory).await? {
-            let (name, path) = (format!("{directory}/{file}"), args.to.join(directory).join(&file));
-            if path.exists() {
+            let name = format!("{directory}/{file}");
+            if [directory, PRIVATE].iter().any(|it| args.to.join(it).join(&file).exists()) {
                 report.existing += 1;
                 continue;
             }
             progress.stage(format!("decrypting: {} files written", report.written));
             match remote.read(&name, bytes_max).await {
                 Ok(bytes) => {
-                    write(&args.to.join(directory), &path, &bytes)?;
+                    let (directory, bytes) = with_public_cids(directory, &name, bytes);
+                    let directory = args.to.join(directory);
+                    write(&directory, &directory.join(&file), &bytes)?;
                     report.written += 1;
                     report.bytes += bytes.len() as u64;
                 }
@@ -98,6 +105,25 @@ pub(crate) async fn run<W: Write>(
     report.left_out = left_out.lines();
     output.record(&to_value(&report)?, FIELDS)?;
     with_left_out(Done::Fully, &left_out, "decrypted")
+}
+
+/// An object as other programs can read it, and its directory.
+fn with_public_cids<'a>(directory: &'a str, name: &str, bytes: Bytes) -> (&'a str, Bytes) {
+    if directory == MARKERS
+        && let Some(marker) = Marker::from_name(&String::from_utf8_lossy(&bytes))
+    {
+        return (directory, Marker { root: marker.root.public(), ..marker }.name().into());
+    }
+    let Some(PackId(id)) = PackId::from_name(name) else { return (directory, bytes) };
+    let entries = pack::scan(id, &bytes).unwrap_or_default();
+    if entries.iter().all(|it| private::public(&it.cid) == it.cid) {
+        return (directory, bytes);
+    }
+    let mut writer = PackWriter::new(id, PACK_BYTES_MAX);
+    for Entry { cid, offset, len, .. } in entries {
+        writer.push(private::public(&cid), &bytes[offset as usize..][..len as usize], false);
+    }
+    (PRIVATE, writer.finish().pack)
 }
 
 /// The file appears only when it is complete. Its directory is private, because backups have the keys of sites.

@@ -4,7 +4,10 @@ use bytes::Bytes;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::cluster::backup::BACKUP_BYTES_MAX;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::remote::KeyId;
+use ipfs_kit_core::remote::encryption::{Encryption, needed_keys};
 use ipfs_kit_core::remote::objects::{BACKUPS, backup_time_ms};
+use ipfs_kit_core::state::ClusterState;
 
 use super::stored::{StoredRemote, Unreadable};
 use crate::args::RestoreArgs;
@@ -24,6 +27,17 @@ pub struct Backup {
     pub bytes: Bytes,
     /// What to do if it cannot be used; it names the older backups.
     pub hint: String,
+    /// The encryption keys in the credentials.
+    pub keys: Vec<KeyId>,
+}
+
+/// For an encrypted remote of a restored state: its current key, and the needed ones that are not `held`.
+pub fn keys_of(state: &ClusterState, remote: &str, held: &[KeyId]) -> Option<(KeyId, Vec<String>)> {
+    let catalog = state.remotes().get(remote)?;
+    let (encryption, _) = Encryption::find(state.records(), &catalog.remote().prefix)?;
+    let missing =
+        needed_keys(catalog, encryption.key()).into_iter().filter(|it| !held.contains(it));
+    Some((encryption.key(), missing.map(String::from).collect()))
 }
 
 /// Downloads the backup that `args` select below `url`.
@@ -62,7 +76,8 @@ async fn fetch(remote: &StoredRemote, wanted: Option<&str>) -> Result<Backup, Cl
     let name = format!("{BACKUPS}/{wanted}");
     match remote.read(&name, BACKUP_BYTES_MAX).await {
         Ok(bytes) => {
-            Ok(Backup { remote: remote.name.clone(), url: remote.url_of(&name), bytes, hint })
+            let (url, keys) = (remote.url_of(&name), remote.bucket.keys.ids());
+            Ok(Backup { remote: remote.name.clone(), url, bytes, hint, keys })
         }
         Err(Unreadable::Object(error)) if error.code() != Code::Config => Err(error.hint(hint)),
         Err(Unreadable::Object(error) | Unreadable::Bucket(error)) => Err(error),

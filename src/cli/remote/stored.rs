@@ -4,7 +4,7 @@ use bytes::Bytes;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::remote::{ENCRYPTED_SUFFIX, name_in_prefix};
-use ipfs_kit_remote::credentials::Credentials;
+use ipfs_kit_remote::credentials::{Credentials, ENCRYPTION_KEY};
 use ipfs_kit_remote::encryption::{EncryptionError, HEADER_BYTES, Keyring, key_of, plain_bytes};
 use object_store::GetOptions;
 
@@ -70,8 +70,23 @@ impl StoredRemote {
             CliError::new(Code::Usage, format!("{prefix:?} is not the prefix of a remote"))
                 .hint("omit --prefix to search for it")
         })?;
-        let bucket = open(names.get(&name).or(only))?;
-        Ok(Self { bucket, prefix, name })
+        let has_key = |name: &&String| {
+            let credentials = Credentials::load(&settings.credentials_file(), name);
+            credentials.is_ok_and(|it| it.get(ENCRYPTION_KEY).is_some())
+        };
+        // Whoever can write to the bucket chooses the prefix, and with it the section.
+        if !prefix.ends_with(ENCRYPTED_SUFFIX)
+            && args.credentials.is_none()
+            && let Some(other) = names.iter().filter(|it| **it != name).find(has_key)
+        {
+            let message = format!(
+                "{prefix} is not encrypted, but the credentials of [{other}] have an encryption key"
+            );
+            return Err(CliError::new(Code::Config, message).hint(format!(
+                "if the remote {name} was never encrypted, confirm that with --credentials {name}"
+            )));
+        }
+        Ok(Self { bucket: open(names.get(&name).or(only))?, prefix, name })
     }
 
     pub(super) fn is_encrypted(&self) -> bool {

@@ -339,6 +339,7 @@ impl Catalog {
             backup_ms: self.backup.map(|backup| backup.at_ms),
             needs_reconcile: self.needs_reconcile,
             error: None,
+            error_is_warning: false,
             failing_pins: Vec::new(),
         }
     }

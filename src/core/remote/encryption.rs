@@ -58,10 +58,30 @@ pub fn packs_by_key(catalog: &Catalog) -> BTreeMap<KeyId, u64> {
     counts
 }
 
-/// The keys that every master must have: the current one, and those of the packs that copies use.
+/// The keys that every master must have: the current one, and those of the packs whose indexes a leader loads.
 pub fn needed_keys(catalog: &Catalog, current: KeyId) -> BTreeSet<KeyId> {
-    let used = catalog.packs().iter().filter(|(id, _)| catalog.used_bytes(**id).is_some());
-    used.flat_map(|(_, pack)| pack.files.keys()).chain([current]).collect()
+    let readable = catalog.packs().values().filter(|pack| pack.state.is_readable());
+    readable.flat_map(|pack| pack.files.keys()).chain([current]).collect()
+}
+
+/// The row that exists once somebody has asked to re-encrypt a remote's packs. Its value is the ID of that key.
+pub fn reencryption_row(prefix: &str) -> String {
+    format!("{prefix}/reencrypt")
+}
+
+/// The packs whose replacement can begin now, so that at most `max` wait for it and new pins do not wait long.
+pub fn next_to_reencrypt(records: Records<'_>, catalog: &Catalog, max: usize) -> Vec<PackId> {
+    let prefix = &catalog.remote().prefix;
+    let asked = records.get(TableId::REMOTE_ENCRYPTION, &reencryption_row(prefix));
+    let current = Encryption::find(records, prefix).map(|(it, _)| it.key());
+    let key = current.filter(|key| asked.is_some_and(|row| row.value[..] == key.0));
+    let Some(key) = key.filter(|_| !catalog.needs_reconcile()) else { return Vec::new() };
+    let is_used = |id: &PackId| catalog.used_bytes(*id).is_some();
+    let sparse = catalog.packs().iter().filter(|(_, pack)| pack.state == PackState::Sparse);
+    let room = max.saturating_sub(sparse.filter(|(id, _)| is_used(id)).count());
+    // Unused ones cost nothing, and no new pin may use them again.
+    let (used, unused): (Vec<_>, _) = outdated_packs(catalog, key).into_iter().partition(is_used);
+    used.into_iter().take(room).chain(unused).collect()
 }
 
 /// The packs that need another key than `current`, and are not being replaced already.

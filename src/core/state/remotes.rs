@@ -19,7 +19,7 @@ use crate::pin::{Pin, PinSpec, SharedPin};
 use crate::records::{TableId, Write};
 use crate::remote::catalog::{Catalog, CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts};
-use crate::remote::encryption::Encryption;
+use crate::remote::encryption::{Encryption, reencryption_row};
 use crate::remote::evidence::Evidence;
 use crate::remote::op::RemoteOp;
 use crate::remote::{Remote, marks, upkeep};
@@ -196,9 +196,8 @@ impl ClusterState {
             }
             RemoteOp::Remove(prefix) => {
                 self.uncover_files(&remote(self, prefix)?, out)?;
-                if remote(self, prefix)?.is_encrypted() {
-                    let write = Encryption::write(None, prefix, None);
-                    self.write_records(TableId::REMOTE_ENCRYPTION, &[write], out)?;
+                for key in [prefix.clone(), reencryption_row(prefix)] {
+                    self.remove_record(TableId::REMOTE_ENCRYPTION, key, out)?;
                 }
                 self.write_records(TableId::REMOTES, &row(&remote(self, prefix)?.name, None), out)?;
             }

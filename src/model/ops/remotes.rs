@@ -122,6 +122,9 @@ pub struct RemoteUsage {
     pub needs_reconcile: bool,
     /// Why requests fail now.
     pub error: Option<RemoteError>,
+    /// Whether uploads work despite `error`, which is then only about the keys of the masters.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub error_is_warning: bool,
     /// Some of the pins that could not be copied; they are retried.
     pub failing_pins: Vec<FailingPin>,
 }

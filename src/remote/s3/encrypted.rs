@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::{KeyId, RemoteError};
+use ipfs_kit_core::remote::{KeyId, RemoteError, RemoteFault};
 
 use crate::encryption::{EncryptionError, Keyring};
 use crate::http::aborted;
@@ -52,7 +52,12 @@ impl Encrypted {
                 error => error,
             })
         };
-        self.run(object, decrypt).await
+        self.run(object, decrypt).await.map_err(|mut error| {
+            if recorded.is_none() && error.fault == RemoteFault::Credentials {
+                error.reason += "; if there never was such a key, the object is damaged: move it out of the bucket";
+            }
+            error
+        })
     }
 
     async fn run(

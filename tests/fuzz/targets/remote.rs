@@ -13,6 +13,23 @@ fn tagged(tag: &[u8], bytes: impl AsRef<[u8]>) -> Vec<u8> {
     [tag, bytes.as_ref()].concat()
 }
 
+/// Five numbers of 18 bits in four bytes each, and the bytes that overwrite a part of the object.
+pub fn frames(bytes: &[u8]) {
+    let Some((head, patch)) = bytes.split_first_chunk::<20>() else { return };
+    let number = |at: usize| u32::from_le_bytes(head.as_chunks().0[at]) as usize % (1 << 18);
+    testkit::encryption::changed_object(std::array::from_fn(number), patch);
+}
+
+pub fn frames_seeds() -> Vec<Vec<u8>> {
+    let seeds: [([u32; 5], &[u8]); 4] = [
+        ([100, 0, 0, 5, 10], b""),
+        ([140_000, 0, 65_600, 65_000, 1_000], b"x"),
+        ([65_636, 160, 0, 0, 10], b""),
+        ([65_636, 130, 0, 65_535, 1], b""),
+    ];
+    seeds.map(|(head, patch)| tagged(head.map(u32::to_le_bytes).as_flattened(), patch)).into()
+}
+
 pub fn ini(bytes: &[u8]) {
     let Some(text) = ipfs_kit_content::text::decode(bytes.to_vec()) else { return };
     testkit::ini(&text);

@@ -28,6 +28,7 @@ fn working(name: &str, kind: RemoteKind) -> RemoteUsage {
         backup_ms: None,
         needs_reconcile: false,
         error: None,
+        error_is_warning: false,
         failing_pins: Vec::new(),
     }
 }

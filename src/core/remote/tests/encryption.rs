@@ -1,8 +1,10 @@
 //! Encrypted remotes in the state.
 
 use super::*;
-use crate::records::TableId;
-use crate::remote::encryption::{Encryption, outdated_packs, packs_by_key};
+use crate::records::{TableId, Write};
+use crate::remote::encryption::{
+    Encryption, needed_keys, next_to_reencrypt, outdated_packs, packs_by_key, reencryption_row,
+};
 use crate::remote::objects::{Blob, Marker};
 
 const ENCRYPTION: Encryption = Encryption { key_id: [1; 8], name_salt: [2; 32] };
@@ -37,6 +39,33 @@ fn a_pack_is_outdated_if_it_or_its_index_has_another_key() {
     let catalog = world.state.remotes().get("a").unwrap();
     assert_eq!(packs_by_key(catalog), [(old, 2), (new, 2)].into());
     assert_eq!(outdated_packs(catalog, new), [PackId(1), PackId(2)]);
+    assert_eq!(
+        needed_keys(catalog, new),
+        [old, new].into(),
+        "their indexes are loaded, though unused"
+    );
+}
+
+#[test]
+fn reencryption_begins_on_request_and_has_few_packs_waiting() {
+    let (mut world, prefix) = (world(), remote("a").prefix);
+    for id in 1..=3 {
+        let files = PackFiles { blobs: vec![Blob::encrypted(KeyId([9; 8])); 2], ..files() };
+        step(&mut world, CatalogStep::Adopt(PackId(id), files));
+        pin(&mut world, id);
+        store(&mut world, id, id, 1);
+    }
+    let write = |world: &mut World, write| {
+        world.run(Op::WriteRecords { table: TableId::REMOTE_ENCRYPTION, writes: vec![write] });
+    };
+    let next = |world: &World| next_to_reencrypt(world.state.records(), catalog(world), 2);
+    write(&mut world, Encryption::write(Some(&ENCRYPTION), &prefix, None));
+    assert_eq!(next(&world), []);
+    let value = Some(ENCRYPTION.key_id.to_vec().into());
+    write(&mut world, Write { key: reencryption_row(&prefix), value, expected: None });
+    assert_eq!(next(&world), [PackId(1), PackId(2)]);
+    mark(&mut world, 1, PackState::Sparse);
+    assert_eq!(next(&world), [PackId(2)]);
 }
 
 #[test]
