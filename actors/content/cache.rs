@@ -1,6 +1,7 @@
-//! CacheActor: the cache's work that no reader waits for. It writes the disk tier and prefetches; the blocks
-//! themselves are in [`Tiers`], where readers find them without it.
+//! CacheActor: the cache's work that no reader waits for. It writes the disk tier, prefetches, and evicts what was made
+//! private; the blocks themselves are in [`Tiers`], where readers find them without it.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +29,11 @@ const PAUSE_FACTOR: u32 = 3;
 /// While so many prefetches are under way, reads lead to no more.
 const PREFETCHES_MAX: usize = 4;
 
+/// How long a root that was made private is evicted again and again, since holders serve it until they collect.
+const EVICTED_FOR: Duration = Duration::from_secs(10 * 60);
+/// Of more such roots, the oldest are forgotten sooner.
+const EVICTED_MAX: usize = 1024;
+
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
 pub struct Deps {
@@ -49,6 +55,9 @@ pub struct CacheActor {
     is_writing: bool,
     /// Whether the last write failed, which the log has been told.
     is_failing: bool,
+    /// Public roots that were made private, and when.
+    made_private: VecDeque<(Instant, Cid)>,
+    is_evicting: bool,
 }
 
 /// A reader has opened a file that is not stored here.
@@ -66,6 +75,15 @@ pub struct Opened {
 #[rtype(result = "()")]
 pub struct WriteCache;
 
+/// Private pins have replaced the public ones of these roots.
+#[derive(Message, Debug, Clone)]
+#[rtype(result = "()")]
+pub struct MadePrivate(pub Vec<Cid>);
+
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Evicted;
+
 #[derive(Message)]
 #[rtype(result = "()")]
 struct Written(Result<(), String>);
@@ -81,7 +99,31 @@ impl CacheActor {
     /// A fresh actor over what survives.
     pub fn new(deps: Deps) -> Self {
         let guesser = Guesser::new(deps.prefetch_bytes);
-        Self { deps, guesser, prefetches: 0, is_writing: false, is_failing: false }
+        let (is_writing, is_failing, is_evicting, made_private) = Default::default();
+        Self { deps, guesser, prefetches: 0, is_writing, is_failing, made_private, is_evicting }
+    }
+
+    fn evict(&mut self, ctx: &mut Ctx<Self>) {
+        if self.made_private.is_empty() || std::mem::replace(&mut self.is_evicting, true) {
+            return;
+        }
+        let Deps { tiers, executor, .. } = self.deps.clone();
+        let roots = self.made_private.iter().map(|(_, root)| root);
+        let roots = Vec::from_iter(roots.filter(|it| tiers.is_cached(&it.to_cid())).cloned());
+        self.made_private.retain(|(since, _)| since.elapsed() < EVICTED_FOR);
+        self.made_private.drain(..self.made_private.len().saturating_sub(EVICTED_MAX));
+        ctx.task("evict", deadlines::DISK, async move {
+            let job = move || {
+                for root in roots {
+                    if let Err(reason) = tiers.evict(Some(&root), None) {
+                        tracing::warn!(%root, %reason, "content that is now private is still cached");
+                    }
+                }
+            };
+            // The next review repeats it.
+            let _ = work(&*executor, WorkLane::Bulk, job).await;
+            Evicted
+        });
     }
 
     fn write(&mut self, ctx: &mut Ctx<Self>) {
@@ -139,6 +181,7 @@ impl Actor for CacheActor {
             if tiers.unwritten_blocks() > 0 || tiers.held(LocalTier::Disk).blocks > 0 {
                 actor.write(ctx);
             }
+            actor.evict(ctx);
         });
     }
 }
@@ -152,6 +195,23 @@ impl Handler<WriteCache> for CacheActor {
         if !self.is_failing {
             self.write(ctx);
         }
+    }
+}
+
+impl Handler<MadePrivate> for CacheActor {
+    type Result = ();
+
+    fn handle(&mut self, MadePrivate(roots): MadePrivate, ctx: &mut Ctx<Self>) {
+        self.made_private.extend(roots.into_iter().map(|root| (Instant::now(), root)));
+        self.evict(ctx);
+    }
+}
+
+impl Handler<Evicted> for CacheActor {
+    type Result = ();
+
+    fn handle(&mut self, _: Evicted, _: &mut Ctx<Self>) {
+        self.is_evicting = false;
     }
 }
 

@@ -119,14 +119,14 @@ impl Members {
             blocks.len() == 1 && self.view.read(|it| it.level().has(Feature::PathRequests))
         });
         let cids = blocks.iter().map(ipfs_kit_core::id::Cid::from).collect();
-        let request = match (kind, self.token_for(node, blocks), path.cloned()) {
-            (Kind::Blocks, Some(token), _) => Request::PrivateBlocks { token, cids },
-            (Kind::Blocks, None, Some((root, names))) => {
+        let request = match (kind, path.cloned()) {
+            (Kind::Blocks, Some((root, names))) => {
                 Request::Path { root, names, from: blocks[0].into() }
             }
-            (Kind::Blocks, None, None) => Request::Blocks { cids },
-            (Kind::Have, ..) => Request::Have { cids },
+            (Kind::Blocks, None) => Request::Blocks { cids },
+            (Kind::Have, _) => Request::Have { cids },
         };
+        let request = self.with_token(node, request);
         let within = Duration::from_millis(answer_ms);
         let begun = Instant::now();
         let answer = self.rpc.call_living(node, &request, within, times_silent).await;
@@ -152,15 +152,16 @@ impl Members {
         (question, reply)
     }
 
-    /// The token that a leecher shows for private blocks, though never to another leecher.
-    fn token_for(&self, node: NodeId, blocks: &[Cid]) -> Option<Secret> {
-        let audience = Audience::of(blocks.first()?)?;
+    /// On a leecher, adds the token for a request's private blocks, though never for another leecher.
+    pub fn with_token(&self, to: NodeId, request: Request) -> Request {
         let is_trusted = |node| {
             self.view
                 .read(|view| view.members().get(&node).map(|it| rights::is_trusted(it.spec.role)))
         };
-        let is_shown = is_trusted(node)? && !is_trusted(self.node)?;
-        self.grants.read(|grants| grants.get(&audience).copied()).filter(|_| is_shown)
+        request.with_token(|audience| {
+            let is_shown = is_trusted(to)? && !is_trusted(self.node)?;
+            self.grants.read(|grants| grants.get(&audience).copied()).filter(|_| is_shown)
+        })
     }
 
     /// Small answers say how far a member is, not how much the way carries.

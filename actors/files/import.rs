@@ -23,7 +23,7 @@ use crate::change::link_content;
 use crate::leader::files_head;
 use crate::read::find_file;
 use crate::replicate::build_root;
-use crate::tree::{parse_path, snapshot, workspace};
+use crate::tree::{awaits_private_root, parse_path, snapshot, workspace};
 use crate::writer::commit_replicated;
 
 /// Names that are tried, for nodes of the same name that joined earlier.
@@ -104,6 +104,13 @@ async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
     let namespace = former_files(&service.ctx, &key)?;
     let Some(root) = namespace.root().cloned() else { return Ok(()) };
     let (ctx, item) = (&*service.ctx, offer_key(&key, &root));
+    if key == files::key(Owner::Cluster) && awaits_private_root(ctx, Owner::Cluster) {
+        // As the first root of the new cluster, it keeps later writes private too.
+        pass_on_files(ctx, ctx.local_caller()).await?;
+        if former_files(ctx, &key)?.root().is_none() {
+            return Ok(());
+        }
+    }
     if root.is_private() || is_incomplete(ctx, &root).await? {
         keep_present(ctx, vec![(root.clone(), false)]).await?;
         offer_once(ctx, &item, |caller| pin_recovered(ctx, root, caller)).await?;
@@ -142,7 +149,7 @@ async fn pin_recovered(ctx: &Context, root: Cid, caller: Caller) -> Result<(), F
     };
     // Its owner may have declined the default remote.
     marks::toggle(&mut pin.metadata, marks::NO_REMOTE, true);
-    let root = ctx.ask_for::<ops::PinAdd>(pin, caller).await?.cid;
+    let root = ctx.ask_for::<ops::PinAdd>(pin, caller).await?.cid.public();
     tracing::warn!(%root, "mutable files from before this node joined are private or lack a block; pinned as {RECOVERED}");
     Ok(())
 }

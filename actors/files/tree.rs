@@ -20,9 +20,11 @@ use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_content::profile::DagShape;
 use ipfs_kit_content::read::{BlockSource, SourceError};
 use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, FilesHead, Nothing, PushedBlocks};
+use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::content::read_failure;
 use ipfs_kit_handlers::private::{grant, is_default, writable};
 use ipfs_kit_handlers::refusals::put_failure;
@@ -205,12 +207,29 @@ pub(crate) async fn latest_files(ctx: &Context, caller: Caller) -> Result<Snapsh
     Ok(snapshot)
 }
 
+/// Whether this node has created the cluster, and has yet to hand over the private root that it had for an owner.
+pub(crate) fn awaits_private_root(ctx: &Context, owner: Owner) -> bool {
+    let is_private = |state: &ClusterState| {
+        state.namespace(owner).is_ok_and(|it| it.root().is_some_and(|root| root.is_private()))
+    };
+    owner == Owner::Cluster
+        && ctx.cluster.node == NodeId::FIRST
+        && ctx.former_state(is_private) == Some(true)
+}
+
 /// The audience of a namespace. One that was never written to has its owner's default.
 pub(crate) fn audience_of(
     ctx: &Context,
     head: &FilesHead,
     caller: Caller,
 ) -> Result<Option<Audience>, Failure> {
+    if head.namespace.root().is_none() && awaits_private_root(ctx, head.owner) {
+        return Err(failure(
+            Code::Busy,
+            "this node's private files are moving into its new cluster".into(),
+        )
+        .hint("try again in a moment"));
+    }
     let is_private =
         head.namespace.root().map_or_else(|| is_default(ctx, caller), |it| it.is_private());
     is_private.then(|| writable(ctx, caller)).transpose()

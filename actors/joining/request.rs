@@ -5,7 +5,6 @@ use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
-use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{PathRequest, PinAddRequest};
 use ipfs_kit_core::pin::direct;
@@ -51,7 +50,6 @@ pub(crate) async fn request_of(
         size_bytes: stat.as_ref().and_then(|info| info.size_bytes),
         kind: stat.map(|info| info.kind).unwrap_or_default(),
         origin: Some(cluster.node).filter(stays),
-        private: ctx.level().has(Feature::Private).then_some(cid.is_private()),
         ..PinAddRequest::of(cid)
     }
 }

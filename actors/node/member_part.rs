@@ -287,7 +287,7 @@ impl ClusterPart {
             right_of_way: right_of_way.clone(),
         };
         let cluster = Cluster {
-            grants: members.grants.clone(),
+            members: members.clone(),
             id: membership.cluster,
             node,
             view: view.clone(),

@@ -32,7 +32,7 @@ use crate::content::holdings::Holdings;
 use crate::content::ipfs::IpfsActor;
 use crate::content::leases::Flights;
 use crate::content::measure::Measurer;
-use crate::content::members::Grants;
+use crate::content::members::Members;
 use crate::content::outside::Outside;
 use crate::content::store::StoreActor;
 use crate::content::tiers::Tiers;
@@ -138,7 +138,8 @@ pub struct Cluster {
     /// This node's view.
     pub view: SharedView,
     pub journal: Journal,
-    pub grants: Grants,
+    /// Asks the others for blocks.
+    pub members: Members,
     /// Typed calls.
     pub rpc: Rpc,
     /// Consensus, where it runs here.

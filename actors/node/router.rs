@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_core::access::Secret;
 use ipfs_kit_core::accounts::{Accounts, Invalid};
 use ipfs_kit_core::cluster::connections;
 use ipfs_kit_core::cluster::follow::After;
@@ -79,6 +78,10 @@ pub struct Router {
 impl Router {
     async fn view_part(&self, member: NodeId, index: u64, after: After) -> Response {
         asked(self.state_sync.ask(ServeViewPart { member, index, after }).await)
+    }
+
+    async fn serve_path(&self, first: Cid, path: DagPath) -> Response {
+        asked(self.ipfs.ask(ServeBlocks { cids: vec![first], path: Some(path) }).await)
     }
 
     /// Passes on what comes in until the network closes its end.
@@ -193,7 +196,7 @@ impl Router {
             tracing::debug!(%from, %refusal, "request refused");
             return Err(refused(&refusal));
         }
-        Ok(request)
+        self.restrict(from, request).map_err(|it| Response::Unavailable { reason: it.to_string() })
     }
 
     async fn serve(&self, from: NodeId, request: Request) -> Response {
@@ -225,14 +228,13 @@ impl Router {
             Request::ViewRecords { index, after } => {
                 self.view_part(from, index, After::Record(after)).await
             }
-            Request::Blocks { cids } => self.serve_blocks(from, None, cids, None).await,
-            Request::PrivateBlocks { token, cids } => {
-                self.serve_blocks(from, Some(token), cids, None).await
+            Request::Blocks { cids } | Request::PrivateBlocks { cids, .. } => {
+                asked(self.ipfs.ask(ServeBlocks { cids, path: None }).await)
             }
-            Request::Path { root, names, from: first } => {
-                self.serve_blocks(from, None, vec![first], Some((root, names))).await
+            Request::Path { root, names, from } => self.serve_path(from, (root, names)).await,
+            Request::Have { cids } | Request::PrivateHave { cids, .. } => {
+                asked(self.ipfs.ask(ServeHave { cids }).await)
             }
-            Request::Have { cids } => asked(self.ipfs.ask(ServeHave { cids }).await),
             Request::StateHashes { root } => {
                 self.consensus.serve_state(from, root, StatePart::Hashes).await
             }
@@ -261,38 +263,24 @@ impl Router {
             }
             Request::Alive => Response::Ok,
             Request::Program => Response::Program(Program::own()),
-            Request::Prove { nonce, cids } => {
+            Request::Prove { nonce, cids } | Request::PrivateProve { nonce, cids, .. } => {
                 asked(self.ipfs.ask(ServeProof { nonce, cids }).await)
             }
         }
     }
 
     /// To a leecher, private blocks are absent unless it has their user's token.
-    async fn serve_blocks(
-        &self,
-        from: NodeId,
-        token: Option<Secret>,
-        mut cids: Vec<Cid>,
-        mut path: Option<DagPath>,
-    ) -> Response {
-        let now_ms = self.service.parts().clock.wall_ms();
-        let granted = self.view.read(|view| {
-            let role = view.members().get(&from).map(|member| member.spec.role);
-            let accounts = Accounts(view.records());
-            let user = token.map(|it| accounts.verify(&it, now_ms)).transpose()?;
-            let user = user.and_then(|it| accounts.user(it.user()?));
-            Ok::<_, Invalid>((role.is_some_and(rights::is_trusted), user.map(|it| it.audience())))
-        });
-        let (is_trusted, audience) = match granted {
-            Ok(granted) => granted,
-            Err(invalid) => return Response::Unavailable { reason: invalid.to_string() },
-        };
-        for cid in cids.iter_mut().chain(path.as_mut().map(|(root, _)| root)) {
-            if !is_trusted && cid.audience() != audience {
-                *cid = cid.public();
+    fn restrict(&self, from: NodeId, request: Request) -> Result<Request, Invalid> {
+        let (mut request, token) = request.without_token();
+        self.view.read(|view| {
+            if !view.members().get(&from).is_some_and(|it| rights::is_trusted(it.spec.role)) {
+                let accounts = Accounts(view.records());
+                let verify = |token| accounts.verify(&token, self.service.parts().clock.wall_ms());
+                let user = token.map(verify).transpose()?.and_then(|it| accounts.user(it.user()?));
+                request.restrict_to(user.map(|it| it.audience()));
             }
-        }
-        asked(self.ipfs.ask(ServeBlocks { cids, path }).await)
+            Ok(request)
+        })
     }
 
     async fn propose(&self, from: NodeId, commands: Vec<Command>) -> Response {

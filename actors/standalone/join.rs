@@ -56,6 +56,10 @@ pub(crate) async fn join(
     if let Some(site) = local.handle.state.read(ClusterState::first_site) {
         return Err(failure(Code::Conflict, format!("the site {site} would not move into the cluster")).hint("nothing was changed; run `site.key.export` and `site.rm`, and after joining `site.key.import`"));
     }
+    if let Some(root) = local.handle.state.read(|state| state.first_stranded(role, token.level)) {
+        return Err(failure(Code::Conflict, format!("the private content {root} would not move into the cluster"))
+            .hint("nothing was changed; it takes the role worker or master, and a token that was created at cluster version 16; otherwise remove the private pins and files"));
+    }
     let node = entrance.join(token, role, pause).await?;
     Ok(Joined { node, cluster, role })
 }

@@ -172,6 +172,9 @@ pub async fn store<W: Write>(session: &mut Session<W>, command: StoreCommand) ->
                      add the files of these pins again, remove the pins, or see `ipfs-kit store dirs`",
                 );
             }
+            if report.postponed_segments > 0 {
+                session.say("some garbage stays, because its directory is draining or lacks free space; keep storage.reserve above 300 MiB");
+            }
             let incomplete = report.held_up || !report.incomplete_roots.is_empty();
             Ok(if incomplete { Done::Degraded } else { Done::Fully })
         }

@@ -66,6 +66,10 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::Member { .. } | EngineError::Archived { .. } | EngineError::OtherRole { .. }
         | EngineError::NoCluster { .. } => (Code::Conflict, Some(place_hint(error))),
         EngineError::HasSite { .. } => (Code::Conflict, Some(MOVE_SITE.into())),
+        EngineError::HasPrivate { .. } => (
+            Code::Conflict,
+            Some("it takes the role worker or master, and a token that was created at cluster version 16; otherwise remove the private pins and files".into()),
+        ),
         EngineError::Bootstrap(cause) => return bootstrap_error(error, cause),
         EngineError::Join(_) => (
             Code::Unreachable,

@@ -1,4 +1,4 @@
-//! `cluster export`: every pin, in the format that `ipfs-cluster-service state import` reads.
+//! `cluster export`: every public pin, in the format that `ipfs-cluster-service state import` reads.
 
 use std::io::Write;
 
@@ -12,14 +12,17 @@ use super::session::{Session, to_value};
 /// Writes one line for each root. Allocations stay empty, because no member is a peer of the other cluster.
 pub async fn run<W: Write>(session: &mut Session<W>, everywhere: bool) -> VerbResult {
     let mut request = PinLsRequest { limit: Some(PAGE_MAX), ..PinLsRequest::default() };
+    let mut private = 0;
     loop {
         let page = session.client.run::<ops::PinLs>(&request).await?;
-        for info in &page.items {
+        private += page.items.iter().filter(|info| info.private).count();
+        for info in page.items.iter().filter(|info| !info.private) {
             let mut pin = Pin::of(info);
             if info.claim_count > 1 {
                 let request =
                     PinClaimsRequest { cid: info.cid.clone(), prefix: UNNAMED.to_owned() };
-                pin.take_labels(session.client.run::<ops::PinClaims>(&request).await?.items);
+                let claims = session.client.run::<ops::PinClaims>(&request).await?.items;
+                pin.take_labels(claims.into_iter().filter(|own| !own.private).collect());
             }
             if everywhere {
                 (pin.replication_factor_min, pin.replication_factor_max) = (EVERYWHERE, EVERYWHERE);
@@ -30,7 +33,13 @@ pub async fn run<W: Write>(session: &mut Session<W>, everywhere: bool) -> VerbRe
         request.after = page.next;
         if request.after.is_none() {
             session.out.flush()?;
-            return Ok(Done::Fully);
+            if private == 0 {
+                return Ok(Done::Fully);
+            }
+            session.say(&format!(
+                "{private} private pins were not exported, because ipfs-cluster would publish them"
+            ));
+            return Ok(Done::Degraded);
         }
     }
 }

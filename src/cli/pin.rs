@@ -9,10 +9,10 @@ use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest, PinInfo,
-    PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage, PinRecover, PinRestore, PinRm,
-    PinRmRequest, PinSet, PinSetRequest, PinStatus, PinStatusKind, PinUpdate, PinUpdateRequest,
-    PinWait, PinWaitRequest,
+    CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest, PinClaims,
+    PinClaimsRequest, PinInfo, PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage, PinRecover,
+    PinRestore, PinRm, PinRmRequest, PinSet, PinSetRequest, PinStatus, PinStatusKind, PinUpdate,
+    PinUpdateRequest, PinWait, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::remote::marks;
@@ -133,8 +133,20 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
     let pinned = super::follows::pin(&session.client, args.cid, args.follow, request);
     let info = progress::shown(session, &cid, pinned).await?;
     report_dropped(session, &cid, &info.dropped);
+    if info.private {
+        report_public_claims(session, &cid).await;
+    }
     let is_archiving = has_no_replicas || marks::is_archived(&info.metadata);
     settle(session, info, args.wait.wait, is_archiving).await
+}
+
+/// A public claim of another name keeps the content public. The pin is committed, so a failed look is no error.
+async fn report_public_claims<W: Write>(session: &Session<W>, cid: &Cid) {
+    let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
+    let claims = session.client.run::<PinClaims>(&request).await.unwrap_or_default().items;
+    for own in claims.iter().filter(|it| !it.private && it.claim.source() != Source::Replaced) {
+        session.say(&format!("{cid} is still public, because of your claim {:?}", own.claim.name));
+    }
 }
 
 /// Says what a claim has lost by being pinned again.

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Nothing, PrivateDefaultRequest, ShareCreateRequest, ShareRequest};
 
 use crate::args::{PrivateCommand, ShareCommand, millis};
@@ -45,12 +46,14 @@ pub async fn share<W: Write>(session: &mut Session<W>, command: ShareCommand) ->
     let client = session.client.clone();
     match command {
         ShareCommand::Create { path, expire } => {
-            let gateway = gateway_url(&client).await?;
+            let status = client.run::<ops::Status>(&Nothing {}).await?;
+            let is_leecher = status.cluster.is_some() && status.role == Role::Leecher;
+            let gateway = gateway_url(&client).await?.filter(|_| !is_leecher);
             let request = ShareCreateRequest { path, expires_in_ms: Some(millis(expire)) };
             let created = client.run::<ops::ShareCreate>(&request).await?;
             if gateway.is_none() {
                 session
-                    .say("this node has no gateway; append the path to that of a master or worker");
+                    .say("this node has no gateway that serves shares; append the path to that of a master or worker");
             }
             let mut report = to_value(&created.info)?;
             report["url"] = format!("{}{}", gateway.unwrap_or_default(), created.link).into();

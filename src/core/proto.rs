@@ -13,7 +13,7 @@ use crate::cluster::follow::{self, Referral, Scope, View};
 use crate::cluster::token::JoinToken;
 use crate::command::{Command, Outcome, RequestId};
 use crate::error_code::{AnyCode, Reason};
-use crate::id::{Cid, ClusterId, Incarnation, NodeId};
+use crate::id::{Audience, Cid, ClusterId, Incarnation, NodeId};
 use crate::level::{Feature, Level, Program};
 use crate::member::{Member, MemberSpec};
 use crate::ops::PushedBlocks;
@@ -130,6 +130,10 @@ pub enum Request {
     VoidReceipts { through: u64 },
     /// [`Request::Blocks`] from a leecher, which gets private blocks only with the token of their user.
     PrivateBlocks { token: Secret, cids: Vec<Cid> },
+    /// The same for [`Request::Have`].
+    PrivateHave { token: Secret, cids: Vec<Cid> },
+    /// The same for [`Request::Prove`].
+    PrivateProve { token: Secret, nonce: [u8; 32], cids: Vec<Cid> },
 }
 
 /// A replica whose pin the leader is about to commit.
@@ -157,6 +161,51 @@ impl Request {
         match credential {
             Some(credential) => Self::Delegated(forwarded, credential),
             None => Self::Forwarded(forwarded),
+        }
+    }
+
+    /// A leecher's form of a request about blocks, with the token for the audience of the first one.
+    #[must_use]
+    pub fn with_token(self, token_of: impl FnOnce(Audience) -> Option<Secret>) -> Self {
+        let token = match &self {
+            Self::Blocks { cids } | Self::Have { cids } | Self::Prove { cids, .. } => {
+                cids.first().and_then(Cid::audience).and_then(token_of)
+            }
+            Self::Path { from, .. } => from.audience().and_then(token_of),
+            _ => None,
+        };
+        match (self, token) {
+            (Self::Blocks { cids }, Some(token)) => Self::PrivateBlocks { token, cids },
+            (Self::Path { from, .. }, Some(token)) => {
+                Self::PrivateBlocks { token, cids: vec![from] }
+            }
+            (Self::Have { cids }, Some(token)) => Self::PrivateHave { token, cids },
+            (Self::Prove { nonce, cids }, Some(token)) => Self::PrivateProve { token, nonce, cids },
+            (request, _) => request,
+        }
+    }
+
+    /// The ordinary form of a request, and the token that it had.
+    pub fn without_token(self) -> (Self, Option<Secret>) {
+        match self {
+            Self::PrivateBlocks { token, cids } => (Self::Blocks { cids }, Some(token)),
+            Self::PrivateHave { token, cids } => (Self::Have { cids }, Some(token)),
+            Self::PrivateProve { token, nonce, cids } => (Self::Prove { nonce, cids }, Some(token)),
+            request => (request, None),
+        }
+    }
+
+    /// Replaces the CIDs of private blocks outside an audience with public ones, so that those blocks are absent.
+    pub fn restrict_to(&mut self, audience: Option<Audience>) {
+        let cids = match self {
+            Self::Blocks { cids } | Self::Have { cids } | Self::Prove { cids, .. } => {
+                cids.iter_mut().collect()
+            }
+            Self::Path { root, from, .. } => vec![root, from],
+            _ => Vec::new(),
+        };
+        for cid in cids.into_iter().filter(|cid| cid.audience() != audience) {
+            *cid = cid.public();
         }
     }
 

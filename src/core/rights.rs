@@ -180,6 +180,8 @@ pub fn authorise(
         | Request::ViewRecords { .. }
         | Request::Blocks { .. }
         | Request::PrivateBlocks { .. }
+        | Request::PrivateHave { .. }
+        | Request::PrivateProve { .. }
         | Request::Path { .. }
         | Request::Store(_)
         | Request::VoidReceipts { .. }

@@ -28,6 +28,9 @@ pub enum EngineError {
     /// A standalone node has a site.
     #[error("the site {site} would not move into the cluster")]
     HasSite { site: String },
+    /// A standalone node has private content that the cluster would refuse.
+    #[error("the private content {root} would not move into the cluster")]
+    HasPrivate { root: String },
     /// The seeds led to no membership.
     #[error(transparent)]
     Bootstrap(#[from] ipfs_kit_actors::node::bootstrap::BootstrapError),

@@ -18,6 +18,7 @@ use ipfs_kit_config::{FILE_NAME as CONFIG_FILE, Settings};
 use ipfs_kit_core::cluster::bootstrap::Genesis;
 use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::{ClusterId, PeerKey};
+use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_net as net;
 use ipfs_kit_store::disk::Disk;
@@ -104,7 +105,8 @@ pub fn enter(
     refuse_member()?;
     secrets::refuse_exposed(path)?;
     let key = PeerKey(read_key(&path.join(KEY_FILE))?.peer_key().into());
-    refuse_unmovable(&disk, &key)?;
+    let level = if let Place::Join(token) = place { token.level } else { Level::KNOWN };
+    refuse_unmovable(&disk, &key, settings.role, level)?;
     let founded = match place {
         Place::Found => Some(found(settings, key)?),
         Place::Alone | Place::Join(_) => None,
@@ -138,12 +140,20 @@ pub fn enter(
 }
 
 /// Refuses a standalone node that would lose something by joining a cluster.
-pub(crate) fn refuse_unmovable(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), EngineError> {
+pub(crate) fn refuse_unmovable(
+    disk: &Arc<dyn Disk>,
+    key: &PeerKey,
+    role: Role,
+    level: Level,
+) -> Result<(), EngineError> {
     let Some(state) = local_state::read(disk, key)? else { return Ok(()) };
     let archived =
         state.first_archived().map(|root| EngineError::Archived { root: root.to_string() });
     archived
         .or_else(|| state.first_site().map(|site| EngineError::HasSite { site }))
+        .or_else(|| {
+            Some(EngineError::HasPrivate { root: state.first_stranded(role, level)?.to_string() })
+        })
         .map_or(Ok(()), Err)
 }
 

@@ -13,6 +13,7 @@ use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{ClusterId, Incarnation, PeerKey};
+use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_store::disk::Disk;
 
@@ -67,7 +68,7 @@ pub(crate) async fn join(
     let keypair = files::read_key(&settings.folder.join(files::KEY_FILE))?;
     let key = PeerKey(keypair.peer_key().into());
     if !is_member {
-        init::refuse_unmovable(disk, &key)?;
+        init::refuse_unmovable(disk, &key, settings.role, Level::KNOWN)?;
     }
     let mut config = net_config(settings, keypair, incarnation, (ClusterId::ANY, 1));
     // Its answers cost nothing, and waiting workers must not crowd out the other founders.

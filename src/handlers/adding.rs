@@ -31,6 +31,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::adding::options::{check_unpinned, plan, wrapped};
+use crate::audiences::grant;
 use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
 use crate::pins::pin_change;
@@ -146,6 +147,7 @@ pub(crate) async fn keep(
 ) -> Result<Vec<Kept>, Failure> {
     let is_archived = |wish: &PinAddRequest| wish.replicas_max.or(wish.replicas_min) == Some(0);
     state_origins_and_sizes(ctx, &mut wishes, caller).await?;
+    grant(ctx, caller.audience(), caller);
     let mut pushed = match &wishes[..] {
         [wish] if ack == Ack::Replicated && !is_archived(wish) => {
             push_pin(ctx, wish, caller).await?

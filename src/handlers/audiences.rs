@@ -56,6 +56,6 @@ pub fn grant(ctx: &Context, own: Option<Audience>, caller: Caller) {
         && caller.principal.user().is_some()
         && !ctx.is_trusted(ctx.local_caller())
     {
-        ctx.cluster.grants.write(|grants| grants.insert(own, token));
+        ctx.cluster.members.grants.write(|grants| grants.insert(own, token));
     }
 }

@@ -18,6 +18,7 @@ use ipfs_kit_core::{limits, query};
 use crate::claims::untyped::untyped_claims;
 use crate::here::protect_local_content;
 use crate::pins::{pin_status, pin_wait};
+use crate::private::pins::own_form;
 use crate::refusals::not_leader;
 use crate::{Caller, Context, failure};
 
@@ -98,7 +99,7 @@ impl Handles<ops::PinUpdate, Caller> for Context {
             )
             .hint("publish a new version instead"));
         }
-        let to = to.for_audience(from.audience().or(to.audience()));
+        let to = own_form(self, &to.for_audience(from.audience().or(to.audience())), caller).await;
         let mut new = PinAddRequest { cid: to, expires_in_ms, ..old.request() };
         new.name = new_name.unwrap_or(new.name);
         new.expires_ms.take_if(|_| expires_in_ms.is_some());

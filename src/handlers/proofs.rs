@@ -107,7 +107,7 @@ async fn ask_for_proof(
 ) -> Option<Vec<Option<[u8; 32]>>> {
     let cluster = &ctx.cluster;
     let cids = questions.paths.iter().filter_map(|path| path.last()).map(Cid::from).collect();
-    let request = Request::Prove { nonce: questions.nonce, cids };
+    let request = cluster.members.with_token(node, Request::Prove { nonce: questions.nonce, cids });
     match cluster.rpc.call(node, &request, PROOF_WITHIN).await {
         Ok(Response::Proof(proof)) => Some(proof),
         Ok(_) => Some(Vec::new()),

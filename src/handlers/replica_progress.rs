@@ -105,7 +105,7 @@ async fn fetched_bytes(ctx: &Context, replica: &ReplicaInfo, cids: &[Cid], size_
         ReplicaState::Failed { .. } => return 0,
         ReplicaState::Assigned => {}
     }
-    let request = Request::Have { cids: cids.to_vec() };
+    let request = cluster.members.with_token(replica.node, Request::Have { cids: cids.to_vec() });
     let Ok(Response::Have(has)) = cluster.rpc.call(replica.node, &request, WITHIN).await else {
         return 0;
     };

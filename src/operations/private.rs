@@ -153,30 +153,71 @@ async fn run_on_any(
         }
         return Ok(response);
     }
+    run_on_each(operations, route, request, &roots[0], caller).await
+}
+
+/// The same for a request about one pin. Lists and counts of claims cover the public pin and the private ones.
+async fn run_on_each(
+    operations: &Operations,
+    route: &Route<Operations, Caller>,
+    request: Erased,
+    root: &Cid,
+    caller: Caller,
+) -> Result<Erased, Failure> {
     let is_for_all = request.downcast_ref::<ops::PinRmRequest>().is_some_and(|it| it.all);
     let skips_public = request.downcast_ref::<ops::PinWaitRequest>().is_some_and(|it| it.private);
     let mut result = match skips_public {
-        true => Err(ipfs_kit_handlers::refusals::not_pinned(&roots[0])),
+        true => Err(ipfs_kit_handlers::refusals::not_pinned(root)),
         false => run_as_named(operations, route, route.clone_request(&*request)?, caller).await,
     };
-    if has_found(&result) && !is_for_all {
+    let is_about_claims = [ops::PinClaims::NAME, ops::PinRm::NAME].contains(&route.name);
+    let mut is_done = has_found(&result) && !is_for_all;
+    if is_done && (!is_about_claims || result.is_err() || root.is_private()) {
         return result;
     }
-    for (_, pin) in private_pins(ctx, &roots[..1], caller).await? {
+    let mut pins = private_pins(&operations.ctx, std::slice::from_ref(root), caller).await;
+    if is_done && route.name == ops::PinRm::NAME {
+        // The removal is committed, so its response must not become a failure.
+        pins = pins.or(Ok(Vec::new()));
+    }
+    for (_, pin) in pins? {
+        if let Some(ops::PinRemoved { claims_left, .. }) = found(&mut result).filter(|_| is_done) {
+            *claims_left += pin.claim_count;
+            continue;
+        }
         let mut request = route.clone_request(&*request)?;
         roots_in(route.name, &mut *request)
             .into_iter()
             .take(1)
-            .for_each(|root| *root = pin.cid.clone());
-        let private = run_as_named(operations, route, request, caller).await;
-        if has_found(&private) {
-            result = private;
-            if !is_for_all || result.is_err() {
-                break;
+            .for_each(|it| *it = pin.cid.clone());
+        let mut private = run_as_named(operations, route, request, caller).await;
+        if !has_found(&private) {
+            continue;
+        }
+        match (found::<ClaimList>(&mut result), found::<ClaimList>(&mut private)) {
+            (Some(claims), Some(more)) => {
+                claims.count += more.count;
+                claims.items.append(&mut more.items);
             }
+            _ => result = Ok(private?),
+        }
+        if let Some(ops::PinRemoved { claims_left, .. }) =
+            found(&mut result).filter(|_| !root.is_private())
+        {
+            let public = CidRequest { cid: root.clone() };
+            let public = operations.ctx.ask_for::<ops::PinStatus>(public, caller).await;
+            *claims_left += public.map_or(0, |pin| pin.claim_count);
+        }
+        is_done = !is_for_all;
+        if is_done && !is_about_claims {
+            break;
         }
     }
     result
+}
+
+fn found<T: 'static>(result: &mut Result<Erased, Failure>) -> Option<&mut T> {
+    result.as_mut().ok()?.downcast_mut()
 }
 
 fn has_found(result: &Result<Erased, Failure>) -> bool {
@@ -217,6 +258,10 @@ pub(crate) fn show(response: &mut dyn Any, caller: Caller) {
         items.retain(|pin| is_shown(&pin.cid));
     } else if let Some(ClaimList { items, count }) = response.downcast_mut() {
         *count -= items.extract_if(.., |own| !is_shown(&own.cid)).count() as u64;
+    } else if let Some(ops::RemoteUsageList { items }) = response.downcast_mut() {
+        for pin in items.iter_mut().flat_map(|usage| &mut usage.failing_pins) {
+            (pin.cid, pin.reason) = (pin.cid.public(), with_public_cids(&pin.reason));
+        }
     } else if let Some(TaskSpec { inputs, .. }) = response.downcast_mut() {
         inputs.iter_mut().for_each(|input| *input = with_public_cids(input));
     }

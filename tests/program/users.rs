@@ -12,6 +12,7 @@ mod exposure;
 mod fairness;
 mod isolation;
 mod pins;
+mod privacy_changes;
 mod private;
 mod quotas;
 mod refusals;

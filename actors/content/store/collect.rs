@@ -139,6 +139,8 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
             deps.blocks.leases().iter().filter(counts).filter_map(leased_import).map(id::Cid::from),
         );
     }
+    // A private pin without a replica may have to be copied from public blocks.
+    let mut new = Vec::from_iter(roots.iter().filter(|it| it.is_private()).cloned());
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
     let sorted = roots.len();
@@ -147,6 +149,11 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
         let unassigned = retained.into_iter().filter(|(it, _)| is_in_view(view, it) != Some(true));
         roots.extend(unassigned.map(|(it, is_direct)| scope(&it.cid, is_direct)));
         for (root, pin) in view.pins() {
+            if let Some(pin) = root.is_private().then(|| pin.read())
+                && pin.pinned_on().next().is_none()
+            {
+                new.push(scope(root, direct::is_direct(&pin.spec.metadata)));
+            }
             let pin = (!root.is_raw()).then(|| pin.read());
             if pin.as_ref().is_some_and(|pin| partials.may_delete(view, pin)) {
                 partials.roots.push(root.clone());
@@ -159,6 +166,7 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
             }
         }
     });
+    roots.extend(new.iter().map(id::Cid::public).filter(|it| deps.blocks.has(it.to_cid())));
     roots.sort_unstable();
     roots.dedup();
     (roots, partials)

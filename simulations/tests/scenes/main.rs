@@ -20,6 +20,7 @@ mod newcomer;
 #[cfg(test)]
 mod offers;
 mod present;
+mod private;
 mod probes;
 mod promoted;
 mod raft;

@@ -33,7 +33,14 @@ pub(crate) async fn add(node: &dyn Node, request: PinAddRequest) -> Result<OwnCl
     let pin = api::run::<ops::PinAdd>(node, request).await?;
     let holders = pin.replicas.iter().map(|replica| replica.node).collect();
     match pin.claims.into_iter().find(|claim| claim.name == id.name) {
-        Some(claim) => Ok(OwnClaim { cid: id.cid, claim, metadata, size_bytes: None, holders }),
+        Some(claim) => Ok(OwnClaim {
+            cid: id.cid,
+            claim,
+            metadata,
+            size_bytes: None,
+            holders,
+            private: pin.private,
+        }),
         // A pin shows only its oldest claims.
         None => get(node, &id).await,
     }

@@ -26,6 +26,7 @@ fn own_claim(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: Cl
         claim: claim_info(state, away, pin, claim),
         size_bytes: state.known_bytes(&pin.spec),
         holders: pin.replicas.keys().copied().collect(),
+        private: pin.spec.cid.is_private(),
     }
 }
 

@@ -250,6 +250,7 @@ impl ClusterState {
         });
         let is_first = |it: &Claim| !matches!(which, Which::Named(_)) || Some(it.source) == first;
         self.end_claims(cid, |claim| is_meant(claim, owner, which) && is_first(claim), out);
+        out.extend(self.private_successor(cid, owner));
         self.done()
     }
 

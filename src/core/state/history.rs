@@ -17,6 +17,7 @@ use crate::id::{Cid, ClusterId, NodeId};
 use crate::level::Level;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{Pin, SharedPin};
+use crate::private::{Privacy, remove_share};
 use crate::rebalance::rows::RebalanceStep;
 use crate::records::TableId;
 use crate::setting::Setting;
@@ -189,6 +190,11 @@ impl ClusterState {
         self.index += 1;
         self.tokens.clear();
         self.shared_tokens.clear();
+        // They may have been revoked in entries that are lost.
+        for id in Vec::from_iter(Privacy(self.records()).shares().map(|share| share.info.id)) {
+            // Removals are never refused.
+            let _ = self.write_records(TableId::PRIVATE, &[remove_share(id)], &mut Vec::new());
+        }
         self.remotes.doubt();
         self.tasks.begin_history(self.moment(), epoch);
     }
@@ -238,13 +244,13 @@ impl ClusterState {
         if is_users && !self.has_intact_copy(&pin.spec.cid) {
             left.uncopied_count += 1;
             if left.uncopied.len() < ROOTS_NAMED {
-                left.uncopied.push(pin.spec.cid.clone());
+                left.uncopied.push(pin.spec.cid.public());
             }
         }
         if claims.iter().any(|claim| !claim.constraint.nodes.is_empty()) {
             left.bound_count += 1;
             if left.bound.len() < ROOTS_NAMED {
-                left.bound.push(pin.spec.cid.clone());
+                left.bound.push(pin.spec.cid.public());
             }
         }
     }

@@ -318,9 +318,11 @@ impl ClusterState {
             return marker.namespace == files::key(Owner::Cluster);
         };
         restored.is_some_and(|revision| row.revision <= revision)
-            && self
-                .current_marker(&marker.namespace)
-                .is_some_and(|it| marker.revision > it.revision || !self.is_back(&it.root))
+            && self.current_marker(&marker.namespace).is_some_and(|it| {
+                // An older root must not undo `files.private`.
+                let publishes = it.root.is_private() && !marker.root.is_private();
+                marker.revision > it.revision || !(publishes || self.is_back(&it.root))
+            })
     }
 
     fn adopt_files(&mut self, remote: &Remote, marker: &Marker, out: &mut Vec<Change>) -> Executed {

@@ -9,13 +9,15 @@ use crate::access::Visibility;
 use crate::claim::{self, Claim, ClaimId, Key, Owner, Source, UserId};
 use crate::command::Refusal;
 use crate::id::Cid;
+use crate::level::{Feature, Level};
+use crate::member::Role;
 use crate::pin::{PinSpec, SharedPin, direct};
 use crate::records::{Records, TableId};
 use crate::remote::catalog::CatalogPart;
 use crate::remote::marks;
 use crate::setting::{Setting, SettingKey};
 use crate::table::{Edit, Rows};
-use crate::{files, index, query};
+use crate::{files, index, query, rights};
 
 type Metadata = BTreeMap<String, String>;
 
@@ -106,6 +108,12 @@ impl ClusterState {
         }
         let (id, name) = (ClaimId(self.claims.last.0 + 1), claim::RECOVERED.to_owned());
         self.import_claim(root, permanent(id, owner, name, Metadata::new(), now_ms), None);
+    }
+
+    /// A private root, if a member with this role in a cluster at this level could not hand it over.
+    pub fn first_stranded(&self, role: Role, level: Level) -> Option<Cid> {
+        let is_taken = rights::is_trusted(role) && level.has(Feature::Private);
+        self.pins.keys().take_while(|_| !is_taken).find(Cid::is_private).map(|it| it.public())
     }
 
     /// A root that needs its remote copy, which a cluster would not know.

@@ -5,7 +5,7 @@ use ipfs_kit_actors::content::leases::Flight;
 use ipfs_kit_core::claim::options::Predecessor;
 use ipfs_kit_core::claim::{Claim, Source};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Audience, Cid};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
@@ -24,10 +24,9 @@ pub async fn choose_root(
     let wanted = pin.private.or(is_announced.then_some(false));
     let audience = writing(ctx, caller, wanted).await?.audience();
     pin.cid = pin.cid.for_audience(audience.or(pin.cid.audience()));
-    let own = (!ctx.privacy(|privacy| privacy.is_unused())).then(|| own_audience(ctx, caller));
-    let own = own.flatten().filter(|own| ctx.privacy(|privacy| privacy.has(*own)));
-    let source = match (pin.private, own) {
-        (Some(false), _) => {
+    let own = audience_in_use(ctx, caller);
+    let source = match pin.private {
+        Some(false) => {
             // Older masters do not know the field, and have no private pins.
             pin.private = ctx.level().has(Feature::Private).then_some(false);
             // First, because a public root need not have the rest of its DAG.
@@ -40,19 +39,31 @@ pub async fn choose_root(
             Some(found).filter(Cid::is_private)
         }
         // No lease would keep unpinned public blocks until the holders have copied them.
-        (Some(true), _) => Some(pin.cid.clone())
+        Some(true) => Some(pin.cid.clone())
             .filter(|it| ctx.blocks.has(it.public().to_cid()) && !ctx.blocks.has(it.to_cid())),
-        (None, Some(own)) if !pin.cid.is_private() => {
-            // It may be a part of the caller's private content. A member that is down must not fail other pins.
-            let owner = Caller { privacy: Privacy::Within(own), ..caller };
-            pin.cid = locate(ctx, &pin.cid, owner).await.unwrap_or_else(|_| pin.cid.clone());
+        None => {
+            pin.cid = own_form(ctx, &pin.cid, caller).await;
             None
         }
-        (None, _) => None,
     };
     let Some(source) = source else { return Ok(None) };
     pin.origin = Some(ctx.cluster.node);
     copy(ctx, &source, pin.cid.audience(), pin.direct, caller).await.map(Some)
+}
+
+fn audience_in_use(ctx: &Context, caller: Caller) -> Option<Audience> {
+    let own = (!ctx.privacy(|privacy| privacy.is_unused())).then(|| own_audience(ctx, caller));
+    own.flatten().filter(|own| ctx.privacy(|privacy| privacy.has(*own)))
+}
+
+/// The internal CID if only the caller's private content has this block, and otherwise the given one.
+pub async fn own_form(ctx: &Context, cid: &Cid, caller: Caller) -> Cid {
+    let Some(own) = audience_in_use(ctx, caller).filter(|_| !cid.is_private()) else {
+        return cid.clone();
+    };
+    // A member that is down must not fail other pins.
+    let owner = Caller { privacy: Privacy::Within(own), ..caller };
+    locate(ctx, cid, owner).await.unwrap_or_else(|_| cid.clone())
 }
 
 /// On the leader: checks a request's root, and relates it to the caller's claims on the other form of the same CID.
@@ -66,8 +77,10 @@ pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> R
     let Some(audience) = (!is_unused).then(|| own_audience(ctx, caller)).flatten() else {
         return Ok(());
     };
-    let (owner, is_by_hand) =
-        (ctx.owner(caller)?, !pin.source.is_automatic() && pin.source != Source::Recovered);
+    let owner = ctx.owner(caller)?;
+    // What a joining node offers keeps its privacy, and ends no claim.
+    let is_by_hand =
+        !pin.source.is_automatic() && pin.source != Source::Recovered && caller.offer().is_none();
     let (public, private) = (pin.cid.public(), pin.cid.for_audience(Some(audience)));
     ctx.consensus().state.read(|state| {
         let claim = |root: &Cid, is_meant: &dyn Fn(&Claim) -> bool| {

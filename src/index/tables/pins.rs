@@ -59,7 +59,7 @@ pub(super) fn claims(
         |(_, claim, _)| sealed_len(claim),
         |rows| {
             vec![
-                ("cid", rows.shown(|(pin, ..)| Some(&pin.spec.cid))),
+                ("cid", rows.shown(|(pin, ..)| Some(pin.spec.cid.public()))),
                 ("claim", rows.count(|(_, claim, _)| Some(claim.id.0))),
                 ("owner", rows.text(|(_, claim, _)| Some(owner_name(claim.owner)))),
                 ("name", rows.text(|(_, claim, _)| Some(&claim.name))),
@@ -82,6 +82,7 @@ pub(super) fn claims(
                 ("origin", rows.shown(|(pin, ..)| pin.spec.origin)),
                 ("revision", rows.count(|(pin, ..)| Some(pin.revision))),
                 ("remotes", rows.list(copies, copy_columns)),
+                ("private", rows.flag(|(pin, ..)| Some(pin.spec.cid.is_private()))),
             ]
         },
     )
@@ -112,7 +113,7 @@ pub(super) fn placements(
         |(pin, ..)| sealed_len(&pin.spec),
         |rows| {
             vec![
-                ("cid", rows.shown(|(pin, ..)| Some(&pin.spec.cid))),
+                ("cid", rows.shown(|(pin, ..)| Some(pin.spec.cid.public()))),
                 ("node", rows.shown(|(_, node, _)| Some(node))),
                 ("tier", rows.text(|_| Some(TIER))),
                 ("state", rows.text(|(.., copy)| Some(words(&copy.state).0))),
@@ -122,6 +123,7 @@ pub(super) fn placements(
                     "verified_at",
                     rows.time(|(pin, node, _)| state.stamp(&pin.spec.cid).verified_ms(pin, *node)),
                 ),
+                ("private", rows.flag(|(pin, ..)| Some(pin.spec.cid.is_private()))),
             ]
         },
     )

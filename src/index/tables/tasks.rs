@@ -30,7 +30,7 @@ pub(super) fn tasks(
                 ("by", rows.shown(|(task, _)| Some(task.by))),
                 ("state", rows.word(|(task, _)| task.state)),
                 ("failure", rows.word(|(task, _)| &task.failure)),
-                ("result", rows.shown(|(task, _)| task.result.as_ref())),
+                ("result", rows.shown(|(task, _)| task.result.as_ref().map(|it| it.public()))),
                 ("reused", rows.count(|(task, _)| Some(task.reused?.0))),
                 ("items", rows.count(|(task, _)| Some(task.items.into()))),
                 ("running", rows.count(|(task, _)| Some(task.running.into()))),

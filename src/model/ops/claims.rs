@@ -29,6 +29,10 @@ pub struct OwnClaim {
     pub size_bytes: Option<u64>,
     /// The members that hold the root or are assigned to.
     pub holders: Vec<NodeId>,
+    /// Whether it is a claim on the private pin of its CID.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub private: bool,
 }
 
 impl OwnClaim {

@@ -99,7 +99,7 @@ impl PutError {
 /// A block could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum GetError {
-    /// The block's record has decayed. It counts as absent from now on; fetch and put it again.
+    /// The block's record is corrupt. It counts as absent from now on; fetch and put it again.
     #[error("block {key} is corrupt in segment {} at offset {}", place.segment, place.offset)]
     Corrupt {
         /// The block.

@@ -215,6 +215,7 @@ impl GcSession {
             return Err(GcError::UnwalkedRoots { roots });
         }
         self.store.inner.check_usable()?;
+        let mut report = SweepReport::default();
         if self.store.inner.has_unsealed_garbage()?
             && let Err(error) = self.store.inner.seal_open_segment()
         {
@@ -222,13 +223,13 @@ impl GcSession {
             match error {
                 PutError::Disk(error) if error.is_full() => {
                     tracing::warn!(%error, "collecting without the growing segment");
+                    report.postponed_segments += 1;
                 }
                 other => return Err(other.into()),
             }
         }
         let segments = self.store.inner.sealed_segments();
         let small = segments.iter().filter(|(_, is_small)| *is_small).count();
-        let mut report = SweepReport::default();
         let mut measured = None;
         for (done, (segment, is_small)) in segments.iter().enumerate() {
             let mut ask = |so_far: &SweepReport| {

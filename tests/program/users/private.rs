@@ -11,26 +11,26 @@ use super::setup::{self, CID, Targets};
 use super::{User, cases};
 use crate::harness::{Node, Place, eventually, free_address, http, status_and_text, text};
 
-const GATEWAY: [(&str, &str); 1] = [("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0")];
+pub(super) const GATEWAY: [(&str, &str); 1] = [("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0")];
 /// In the content of every private file.
-const CONTENT: &str = "classified";
+pub(super) const CONTENT: &str = "classified";
 /// The name of a file in a private directory.
 const NAME: &str = "minutes.txt";
 
-fn root(added: &Value) -> String {
+pub(super) fn root(added: &Value) -> String {
     added["root"].as_str().unwrap().to_owned()
 }
 
-fn file(place: &Place, name: &str) -> String {
+pub(super) fn file(place: &Place, name: &str) -> String {
     std::fs::create_dir_all(place.path(name).parent().unwrap()).unwrap();
     text(&place.file(name, format!("{CONTENT} {name}"))).to_owned()
 }
 
-async fn gateway(node: &Node, path: &str) -> (u16, String) {
+pub(super) async fn gateway(node: &Node, path: &str) -> (u16, String) {
     status_and_text(http(node, "gateway", Method::GET, path)).await
 }
 
-async fn is_public(node: &Node, cid: &str) -> bool {
+pub(super) async fn is_public(node: &Node, cid: &str) -> bool {
     let (status, body) = gateway(node, &format!("/ipfs/{cid}")).await;
     assert!([200, 404].contains(&status), "{status} {body}");
     status == 200
@@ -82,7 +82,7 @@ async fn forms(user: &User<'_>, directory: &str) -> [String; 3] {
     [directory.to_owned(), inner, raw.to_string()]
 }
 
-async fn leecher(place: &Place, master: &Node) -> Node {
+pub(super) async fn leecher(place: &Place, master: &Node) -> Node {
     let (join, address) = (master.token(&["--role", "leecher"]).await, free_address());
     let init =
         ["--role", "leecher", "--join", &join, "--listen", &address, "--advertise", &address];
@@ -130,6 +130,8 @@ async fn no_read_on_any_member_tells_private_content_from_absent_content() {
     for pins in [alice.json(&["pin", "ls"]).await, master.json(&["pin", "ls"]).await] {
         assert_eq!((&pins[0]["cid"], &pins[0]["private"]), (&added["root"], &json!(true)));
     }
+    let export = master.run(&["cluster", "export"]).await;
+    assert!(export.stdout.is_empty() && export.stderr.contains("1 private pins"), "{export:?}");
     alice.says(&["pin", "rm", &private[0]]).await;
     assert!(!is_public(&worker, &private[1]).await, "an unpin publishes nothing");
 }

@@ -144,7 +144,14 @@ impl State {
             source: Some(source),
         };
         let holders = Vec::new();
-        self.claims.push(OwnClaim { cid: cid.clone(), claim, metadata, size_bytes: None, holders });
+        self.claims.push(OwnClaim {
+            cid: cid.clone(),
+            claim,
+            metadata,
+            size_bytes: None,
+            holders,
+            private: false,
+        });
         self.pin(&cid)
     }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::fixture::spec;
-use crate::id::ClusterId;
+use crate::id::{Audience, ClusterId};
 use crate::member::Role;
 use crate::remote::catalog::{CatalogStep, StoredCopy};
 use crate::remote::objects::Marker;
@@ -92,4 +92,20 @@ fn a_restored_namespace_gets_its_newest_copy_unless_it_has_changed() {
         assert_eq!(world.state.namespace(OWNER).unwrap().root(), Some(&cid(newest)));
         assert_eq!(world.state.is_files_only(&cid(2)), newest != 1, "a newer root becomes a pin");
     }
+}
+
+#[test]
+fn an_older_public_copy_does_not_replace_private_files() {
+    let marker = |revision, audience| Marker {
+        namespace: key(OWNER),
+        epoch: 1,
+        revision,
+        root: cid(revision).for_audience(audience),
+    };
+    let (mut world, private) = (covered(), Some(Audience::CLUSTER));
+    world.state.restore(ClusterId([8; 16]), 2, &spec(9, Role::Master), 0).unwrap();
+    run(&mut world, RemoteOp::Files(remote().prefix, FilesStep::Adopt(marker(5, private))));
+    world.state.restore(ClusterId([9; 16]), 3, &spec(9, Role::Master), 0).unwrap();
+    let markers = [marker(4, None), marker(4, private), marker(6, None)];
+    assert_eq!(markers.map(|it| world.state.may_adopt_files(&it)), [false, true, true]);
 }

@@ -37,8 +37,12 @@ impl ClusterState {
     pub fn dropped_by(&self, owner: Owner, upsert: &Upsert) -> Vec<String> {
         let PlacedClaim { placed: Placed { spec, .. }, constraint } = &upsert.claim;
         let key = self.key(owner, upsert.source, &spec.name);
+        let changes_privacy =
+            |old: &&Predecessor| old.cid != spec.cid && old.cid.public() == spec.cid.public();
+        let replaced = upsert.replaces.as_deref().filter(changes_privacy);
+        let replaced = replaced.and_then(|old| self.predecessor(owner, old));
         self.with_claims(&spec.cid, |claims| {
-            let old = claims.iter().filter(|claim| key.supersedes(claim));
+            let old = claims.iter().filter(|claim| key.supersedes(claim)).chain(&replaced);
             old.flat_map(|old| Options::from(old).dropped_by(&Options::of(spec, constraint)))
                 .collect()
         })

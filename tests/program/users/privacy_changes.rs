@@ -1,0 +1,152 @@
+//! Privacy changes only on request, and neither claims nor content get lost when it does, or when a node moves.
+
+use serde_json::{Value, json};
+
+use super::private::{CONTENT, GATEWAY, file, gateway, is_public, leecher, root};
+use super::{User, setup};
+use crate::harness::{Node, Place, eventually, free_address, kit, text};
+
+/// Whether each pin of a CID is private, public ones first.
+async fn privacies(node: &Node, cid: &str) -> Vec<bool> {
+    let pins = node.json(&["pin", "ls"]).await;
+    let pins = pins.as_array().unwrap().iter().filter(|pin| pin["cid"] == cid);
+    let mut all = Vec::from_iter(pins.map(|pin| pin["private"] == true));
+    all.sort_unstable();
+    all
+}
+
+#[tokio::test]
+async fn content_that_is_made_private_leaves_the_caches() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &GATEWAY).await;
+    let leecher = leecher(&place, &master).await;
+    for (name, is_replaced) in [("replaced", true), ("unpinned", false)] {
+        file(&place, &format!("{name}/a"));
+        let cid =
+            root(&master.json(&["add", "-r", "--meta", "k=v", text(&place.path(name))]).await);
+        let path = format!("{cid}/a");
+        assert!(is_public(&leecher, &path).await);
+        let inner = master.json(&["ls", &cid]).await[0]["cid"].as_str().unwrap().to_owned();
+
+        let claim = if is_replaced { name } else { "other" };
+        let pin = master.json(&["pin", "add", &cid, "--private", "--name", claim]).await;
+        assert_eq!(pin["dropped"].to_string().contains('k'), is_replaced, "{pin}");
+        let has_replica =
+            |pin: &Value| pin["private"] == true && pin["cid"] == *cid && pin["replicas_live"] != 0;
+        master.until(&["pin", "ls"], |pins| pins.as_array().unwrap().iter().any(has_replica)).await;
+        if !is_replaced {
+            master.says(&["pin", "rm", &cid, "--name", name]).await;
+        }
+        let is_absent = async || {
+            for node in [&master, &worker] {
+                node.says(&["store", "gc"]).await;
+            }
+            !is_public(&leecher, &path).await && !is_public(&leecher, &inner).await
+        };
+        assert!(eventually(is_absent).await, "{name}");
+        assert!(master.says(&["cat", &path]).await.contains(CONTENT));
+    }
+}
+
+#[tokio::test]
+async fn claims_are_listed_and_counted_on_both_pins_of_a_cid() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &GATEWAY).await;
+    let alice = User::add(&place, &master, &worker, "alice", &[]).await;
+    let path = file(&place, "a");
+    let cid = root(&alice.json(&["add", "--name", "public", &path]).await);
+    alice.says(&["add", "--name", "private", "--private", &path]).await;
+    let listed = alice.json(&["call", "pin.claims", &json!({ "cid": cid }).to_string()]).await;
+    let summary = |own: &Value| json!([own["claim"]["name"], own["private"], own["cid"]]);
+    let claims = Vec::from_iter(listed["items"].as_array().unwrap().iter().map(summary));
+    assert_eq!(claims, [json!(["public", null, cid]), json!(["private", true, cid])]);
+    let again = alice.run(&["pin", "add", &cid, "--private", "--name", "private"]).await;
+    assert!(again.stderr.contains("is still public"), "{again:?}");
+    let filter = format!("cid = {cid}");
+    let rows =
+        alice.says(&["index", "export", "pins", "--columns", "private", "--where", &filter]).await;
+    assert!(rows.contains("true") && rows.contains("false"), "{rows}");
+    alice.says(&["pin", "add", &cid, "--private", "--name", "third"]).await;
+    assert_eq!(alice.json(&["pin", "rm", &cid, "--name", "third"]).await["claims_left"], 2);
+    assert_eq!(alice.json(&["pin", "rm", &cid]).await["claims_left"], 1);
+    assert_eq!(privacies(&master, &cid).await, [true]);
+
+    let (old, new) = (file(&place, "old"), file(&place, "new"));
+    let old = root(&alice.json(&["add", &old]).await);
+    let new = root(&alice.json(&["add", "--private", "--pin=false", &new]).await);
+    alice.says(&["pin", "update", &old, &new]).await;
+    assert_eq!(privacies(&master, &new).await, [true]);
+}
+
+#[tokio::test]
+async fn a_joining_node_ends_no_claim_of_the_cluster() {
+    let place = Place::new();
+    let (master, node) = (place.master("m").await, place.node("n", &[]).await);
+    let mut cids = Vec::new();
+    for (name, public, private) in [("a", &master, &node), ("b", &node, &master)] {
+        public.says(&["add", &file(&place, name)]).await;
+        cids.push(root(&private.json(&["add", "--private", &file(&place, name)]).await));
+    }
+    let as_leecher = node.run(&["node", "join", &master.token(&["--role", "leecher"]).await]).await;
+    assert!(as_leecher.stderr.contains("would not move into the cluster"), "{as_leecher:?}");
+    node.says(&["node", "join", &master.token(&["--role", "worker"]).await]).await;
+    let has_all = |pins: &Value| {
+        let pins = pins.as_array().unwrap();
+        pins.len() == 4 && pins.iter().all(|it| it["replicas_live"].as_u64() > Some(0))
+    };
+    let pins = master.until(&["pin", "ls"], has_all).await;
+    for pin in pins.as_array().unwrap() {
+        assert!(pin["expires_ms"].is_null(), "{pin}");
+    }
+    for cid in &cids {
+        assert_eq!(privacies(&master, cid).await, [false, true]);
+    }
+}
+
+#[tokio::test]
+async fn private_pins_and_files_stay_private_in_a_new_cluster() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let alice = User::add(&place, &node, &node, "alice", &[]).await;
+    let cid = root(&alice.json(&["add", "--private", &file(&place, "a")]).await);
+    let (token_file, written) = (alice.token_file, file(&place, "b"));
+    let callers = [&[][..], &["--token-file", &token_file]];
+    for caller in callers {
+        node.says(&[caller, &["files", "private", "true"]].concat()).await;
+        node.says(&[caller, &["files", "write", "--create", "/b", &written]].concat()).await;
+    }
+    let (folder, listen) = (node.stopped().await, free_address());
+    let init = ["init", "--role", "master", "--listen", &listen, "--advertise", &listen];
+    assert!(kit(&folder, &init, &[]).await.status.success());
+    let master = Node::up(&folder, &GATEWAY).await;
+    for caller in callers {
+        let write = [caller, &["files", "write", "--create", "/c", &written]].concat();
+        assert!(eventually(async || master.run(&write).await.status.success()).await);
+        assert!(master.says(&[caller, &["files", "read", "/b"]].concat()).await.contains(CONTENT));
+        let stat = master.json(&[caller, &["files", "stat", "/c"]].concat()).await;
+        assert!(!is_public(&master, stat["cid"].as_str().unwrap()).await);
+    }
+    master.says(&["store", "gc"]).await;
+    assert!(master.says(&["--token-file", &token_file, "cat", &cid]).await.contains(CONTENT));
+    assert!(!is_public(&master, &cid).await);
+}
+
+#[tokio::test]
+async fn a_restore_does_not_bring_back_a_revoked_share() {
+    let place = Place::new();
+    let node = place.node_with("n", &[], &GATEWAY).await;
+    let cid = root(&node.json(&["add", "--private", &file(&place, "a")]).await);
+    let share = node.json(&["share", "create", &cid]).await;
+    let url = share["url"].as_str().unwrap();
+    let link = &url[url.find("/share/").unwrap()..];
+    assert_eq!(gateway(&node, link).await.0, 200);
+    node.says(&["cluster", "backup", text(&place.path("backup"))]).await;
+    node.says(&["share", "rm", share["id"].as_str().unwrap()]).await;
+    let folder = node.stopped().await;
+    std::fs::remove_dir_all(folder.join("state")).unwrap();
+    let restored = kit(&folder, &["cluster", "restore", text(&place.path("backup"))], &[]).await;
+    assert!(restored.status.success(), "{restored:?}");
+    let node = Node::up(&folder, &GATEWAY).await;
+    assert!(node.says(&["cat", &cid]).await.contains(CONTENT));
+    assert_eq!(gateway(&node, link).await.0, 404);
+}
