@@ -14,6 +14,7 @@ use ipfs_kit_content::pack;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::remote::catalog::{Catalog, PackState, PinCopy};
+use ipfs_kit_core::remote::encryption::next_to_reencrypt;
 use ipfs_kit_core::remote::objects::{BACKUPS, PackId};
 use ipfs_kit_core::remote::{Remote, marks};
 use ipfs_kit_core::state::ClusterState;
@@ -168,6 +169,9 @@ fn has_no_garbage(state: &ClusterState, catalog: &Catalog) -> Result<(), String>
     }
     if let Some(root) = catalog.copies().keys().find(|root| !state.pins().contains_key(root)) {
         return Err(format!("{root} is not pinned, and has a copy"));
+    }
+    if let Some(id) = next_to_reencrypt(state.records(), catalog, usize::MAX).first() {
+        return Err(format!("pack {id} has not been re-encrypted"));
     }
     let copies = catalog.copies().values();
     let used: BTreeSet<PackId> = copies.flat_map(|it| &it.packs).map(|(id, _)| *id).collect();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::state::ClusterState;
@@ -45,10 +46,14 @@ fn check_items(
     for (number, item) in (0..).zip(task.visible_items()) {
         let id = ItemId { task: id, number };
         let starts = jobs.starts.get(&id).map_or(&[][..], Vec::as_slice);
-        // TASK-4: a result is that of the last job that was started, and it is pinned.
+        // TASK-4: a result is that of the last job that was started, it is private if an input is, and it is pinned.
         let last = || starts.last().map(|token| result_of(LeaseId { item: id, token: *token }));
         let is_kept = |cid| state.pins().contains_key(cid) || ledger.old_roots.contains(cid);
-        let is_right = |cid| Some(cid) == last().as_ref() && item.result_pin().is_some_and(is_kept);
+        let is_right = |cid: &Cid| {
+            Some(cid.public()) == last()
+                && (cid.is_private() || !task.spec.names_private_content())
+                && item.result_pin().is_some_and(is_kept)
+        };
         if item.stage == Stage::Succeeded && !item.result().is_some_and(is_right) {
             let detail = format!("{id:?} was started under {starts:?}, and has {:?}", item.last);
             found.push(Violation { id: "TASK-4", detail });

@@ -8,11 +8,12 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use ipfs_kit_actors::api::{self, Ack, AddEvent, AddOptions, ByteRange, Failure, Node};
 use ipfs_kit_actors::ports::WorkLane;
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::claim::options::Predecessor;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::id::{Audience, Cid, NodeId};
 use ipfs_kit_core::index::DEPTH_KEY;
 use ipfs_kit_core::ops::{
     CidRequest, Nothing, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinStatus, StoreGc,
@@ -22,7 +23,7 @@ use tokio::sync::mpsc;
 
 use crate::cluster::Cluster;
 use crate::content::Content;
-use crate::ledger::{Ends, Known, Ledger};
+use crate::ledger::{Ends, Item, Known, Ledger};
 use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
@@ -85,7 +86,7 @@ async fn answered<T: 'static, F: Future<Output = Result<T, Failure>> + 'static>(
     }
 }
 
-/// Adds a tree through a node.
+/// Adds a tree through a node. The ledger and the result have the internal root of a private one.
 pub async fn add(
     cluster: &Shared<Cluster>,
     ledger: &Shared<Ledger>,
@@ -95,6 +96,7 @@ pub async fn add(
 ) -> Added {
     let ends = if options.expires_in_ms.is_some() { Ends::ByTime } else { Ends::Never };
     let has_remote = options.metadata.contains_key(REMOTE_KEY);
+    let audience = (options.private == Some(true)).then_some(Audience::CLUSTER);
     let (events, mut told) = mpsc::channel(64);
     let source = content.source();
     let what = format!("add {}, {:?}", content.name(), options.ack);
@@ -107,7 +109,7 @@ pub async fn add(
         tokio::task::spawn_local(async move {
             while let Some(event) = told.recv().await {
                 if let AddEvent::Imported { root, .. } = event {
-                    let mut ledger = ledger.borrow_mut();
+                    let (root, mut ledger) = (root.for_audience(audience), ledger.borrow_mut());
                     ledger.ask(&root, content.clone(), ends);
                     ledger.remote_roots.extend(has_remote.then_some(root));
                 }
@@ -120,8 +122,9 @@ pub async fn add(
             // The events end with the request.
             hearing.await.expect("the ledger takes every event");
             let index = added.index.unwrap_or(u64::MAX);
-            ledger.borrow_mut().acknowledge(&added.root, index);
-            Added::Acknowledged(added.root)
+            let root = added.root.for_audience(audience);
+            ledger.borrow_mut().acknowledge(&root, index);
+            Added::Acknowledged(root)
         }
         Err(reason) => Added::Unknown(reason),
     }
@@ -140,7 +143,7 @@ pub async fn read(
     let content = ledger.borrow().items().get(cid).map(|item| item.content.clone());
     let content = content.ok_or("it is not in the ledger")?;
     for (name, expected) in content.files() {
-        let path = format!("{cid}/{name}");
+        let path = format!("{}/{name}", cid.public());
         let what = format!("read {path}");
         let read = |node: Arc<dyn Node>| async move { read_file(&*node, path).await };
         let bytes = ask(cluster, at, &what, read).await?;
@@ -155,6 +158,36 @@ pub async fn read(
         }
     }
     Ok(())
+}
+
+/// READ-4: a request without a token finds nothing below a private root.
+pub async fn read_without_token(
+    cluster: &Shared<Cluster>,
+    ledger: &Shared<Ledger>,
+    at: HostId,
+    cid: &Cid,
+) -> Result<(), String> {
+    let first = |item: &Item| item.content.files().next().map(|(name, _)| name.to_owned());
+    let name = ledger.borrow().items().get(cid).and_then(first).ok_or("it has no file")?;
+    for root in [cid.public(), cid.clone()] {
+        let path = format!("{root}/{name}");
+        let what = format!("read {path} without a token");
+        let read = |node: Arc<dyn Node>| async move {
+            read_file(&*node.acting_as(Credential::Anonymous)?, path).await
+        };
+        if ask(cluster, at, &what, read).await.is_ok() {
+            ledger
+                .borrow_mut()
+                .accuse("READ-4", format!("{at} shows the private {root} to anybody"));
+        }
+    }
+    Ok(())
+}
+
+/// Whether the tree of a number is added as private content. It shares files with public ones.
+#[must_use]
+pub fn privacy_of(number: u64) -> Option<bool> {
+    (number % 5 == 3).then_some(true)
 }
 
 async fn read_file(node: &dyn Node, path: String) -> Result<Vec<u8>, Failure> {
@@ -220,6 +253,10 @@ impl Client {
             // Any request may fail; the trace says which.
             let _ = match (self.rng.within(0..=99), mine) {
                 (60..=69, Some((cid, number))) => self.end(&cid, number).await,
+                // A leecher's operator has no private pins, and its claim would make a public one.
+                (70..=88, Some((cid, _))) if cid.is_private() => {
+                    read_without_token(&self.cluster, &self.ledger, at, &cid).await
+                }
                 (70..=74, Some((cid, _))) => self.claim(at, &cid).await,
                 (75..=76, Some((cid, _))) => self.withdraw(at, &cid).await,
                 (77..=88, Some((cid, _))) => self.look(at, &cid).await,
@@ -253,6 +290,7 @@ impl Client {
             replicas_max: Some(max),
             expires_in_ms: expires.then_some(life_ms),
             ack: if self.rng.chance(300) { Ack::Local } else { Ack::Replicated },
+            private: privacy_of(number),
             ..AddOptions::default()
         };
         let content = Content::of(self.seed, number);
@@ -293,7 +331,7 @@ impl Client {
         let at = *self.rng.pick(&masters).ok_or("no master runs")?;
         self.ledger.borrow_mut().begin(cid);
         self.mine.retain(|(mine, _)| mine != cid);
-        let request = PinRmRequest { all: true, ..PinRmRequest::of(cid.clone()) };
+        let request = PinRmRequest { all: true, ..PinRmRequest::of(cid.public()) };
         let what = format!("end {cid}");
         let asked = ask(&self.cluster, at, &what, |node| async move {
             api::run::<PinRm>(&*node, request).await

@@ -66,7 +66,13 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
 /// reading began, when `ended` had, because its disk had failed before the faults ended; then it must succeed when that node is
 /// back.
 async fn read(stage: &mut Stage, cid: &Cid, ended: usize) -> Result<(), Broken> {
-    let reader = stage.cluster.borrow().reader();
+    let mut reader = stage.cluster.borrow().reader();
+    if cid.is_private() {
+        let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+        reader = cluster.borrow().running_masters().first().copied().unwrap_or(reader);
+        // It fails only for a tree without files.
+        let _ = stage.during(client::read_without_token(&cluster, &ledger, reader, cid)).await?;
+    }
     let Err(broken) = client::read_back(stage, reader, cid).await else { return Ok(()) };
     if !pinned(stage)?.contains(cid) {
         return Ok(());

@@ -106,9 +106,10 @@ impl Librarian {
         let roots: BTreeSet<&str> = keys.filter_map(|(root, ..)| root).collect();
         for (cid, known) in before {
             let is_sure = known != Known::Unknown && ledger.items()[&cid].known == known;
-            if is_sure
-                && roots.contains(&*cid.to_string()) != matches!(known, Known::Present { .. })
-            {
+            let is_indexed = matches!(known, Known::Present { .. }) && !cid.is_private();
+            let is_found =
+                [cid.public(), cid.clone()].iter().any(|it| roots.contains(&*it.to_string()));
+            if is_sure && is_found != is_indexed {
                 ledger.accuse("INDEX-1", format!("{cid} is {known:?}, and {at} finds otherwise"));
             }
         }

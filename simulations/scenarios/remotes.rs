@@ -10,7 +10,8 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     CidRequest, Nothing, Operation, PinArchive, PinArchiveRequest, PinRestore, PinRm, PinRmRequest,
-    RemoteAdd, RemoteAddRequest, RemoteLs, RemoteOptions,
+    RemoteAdd, RemoteAddRequest, RemoteKeyReencrypt, RemoteKeyRequest, RemoteKeyRotate, RemoteLs,
+    RemoteOptions, RemoteRequest,
 };
 use ipfs_kit_core::remote::marks::REMOTE_KEY;
 use ipfs_kit_core::remote::objects::PackId;
@@ -23,6 +24,7 @@ use crate::ledger::Ledger;
 use crate::rng::Rng;
 use crate::stage::{Broken, LATE, Stage};
 use crate::world::HostId;
+use crate::world::remote::KEYS;
 
 /// The name of the remote.
 pub const NAME: &str = "cold";
@@ -63,7 +65,7 @@ pub async fn settle(stage: &mut Stage) -> Result<(), Broken> {
 }
 
 /// Adds the remote, and then adds, archives, restores, reads and unpins small trees. It also makes the bucket lose
-/// packs.
+/// packs, and replaces the key of an encrypted remote.
 pub struct RemoteUser {
     cluster: Rc<RefCell<Cluster>>,
     ledger: Rc<RefCell<Ledger>>,
@@ -74,6 +76,7 @@ pub struct RemoteUser {
     /// Trees that it has unpinned. Adding one again races with the deletion of its packs.
     unpinned: Vec<u64>,
     next_tree: u64,
+    is_encrypted: bool,
 }
 
 impl RemoteUser {
@@ -88,6 +91,7 @@ impl RemoteUser {
             pinned: Vec::new(),
             unpinned: Vec::new(),
             next_tree: FIRST_TREE,
+            is_encrypted: Rng::new(stage.seed, "encrypted remote").chance(400),
         }
     }
 
@@ -102,16 +106,17 @@ impl RemoteUser {
             // Any request may fail; the trace says which.
             let _ = match (self.rng.within(0..=99), pin) {
                 (0..=14, Some((cid, _))) => {
-                    let request = PinArchiveRequest { cid, remote: None };
+                    let request = PinArchiveRequest { cid: cid.public(), remote: None };
                     self.operate::<PinArchive>(request).await.map(drop)
                 }
                 (15..=24, Some((cid, _))) => {
-                    self.operate::<PinRestore>(CidRequest { cid }).await.map(drop)
+                    self.operate::<PinRestore>(CidRequest { cid: cid.public() }).await.map(drop)
                 }
                 (25..=39, Some((cid, number))) => self.unpin(cid, number).await,
                 (40..=64, Some((cid, _))) => {
                     client::read(&self.cluster, &self.ledger, at, &cid).await
                 }
+                (65..=69, _) if self.is_encrypted => self.replace_key().await,
                 (90..=99, _) => self.archive_after_loss().await,
                 _ => self.add().await,
             };
@@ -137,12 +142,16 @@ impl RemoteUser {
     }
 
     async fn add_remote(&mut self) {
-        let request = add_request(RemoteOptions {
+        let mut request = add_request(RemoteOptions {
             pack_bytes: Some(self.rng.within(4 << 10..=16 << 10)),
             grace_ms: Some(self.rng.within(10_000..=20_000)),
             backup_every_ms: Some(30_000),
             ..RemoteOptions::default()
         });
+        if self.is_encrypted {
+            request.encrypt = true;
+            self.cluster.borrow().world.remote.provision_keys();
+        }
         while self.operate::<RemoteAdd>(request.clone()).await.is_err() {
             self.pause().await;
             // A request without an answer may have taken effect.
@@ -150,6 +159,12 @@ impl RemoteUser {
                 return;
             }
         }
+    }
+
+    async fn replace_key(&mut self) -> Result<(), String> {
+        let (name, key) = (NAME.to_owned(), KEYS[self.rng.within(0..=1) as usize]);
+        self.operate::<RemoteKeyRotate>(RemoteKeyRequest { name: name.clone(), key }).await?;
+        self.operate::<RemoteKeyReencrypt>(RemoteRequest { name }).await.map(drop)
     }
 
     /// Adds through a master or a worker, because a leecher's users cannot choose a remote.
@@ -166,7 +181,8 @@ impl RemoteUser {
         self.next_tree += 1;
         let content = Content::small(self.seed, number);
         let ack = if self.rng.chance(500) { Ack::Local } else { Ack::Replicated };
-        let options = AddOptions { ack, ..add_options(&content, self.rng.within(0..=2) as u16) };
+        let options = add_options(&content, self.rng.within(0..=2) as u16);
+        let options = AddOptions { ack, private: client::privacy_of(number), ..options };
         match client::add(&self.cluster, &self.ledger, at, content, options).await {
             Added::Acknowledged(cid) => {
                 self.pinned.push((cid, number));
@@ -209,7 +225,7 @@ impl RemoteUser {
     async fn unpin(&mut self, cid: Cid, number: u64) -> Result<(), String> {
         self.ledger.borrow_mut().begin(&cid);
         self.pinned.retain(|(pinned, _)| *pinned != cid);
-        let request = PinRmRequest { all: true, ..PinRmRequest::of(cid.clone()) };
+        let request = PinRmRequest { all: true, ..PinRmRequest::of(cid.public()) };
         let removed = self.operate::<PinRm>(request).await?;
         self.ledger.borrow_mut().end(&cid, removed.index);
         self.unpinned.push(number);

@@ -87,7 +87,7 @@ impl TaskUser {
         let ledger = self.ledger.borrow();
         let pinned =
             ledger.items().iter().filter(|(_, it)| matches!(it.known, Known::Present { .. }));
-        let trees: Vec<String> = pinned.map(|(cid, _)| cid.to_string()).collect();
+        let trees: Vec<String> = pinned.map(|(cid, _)| cid.public().to_string()).collect();
         match rng.within(0..=9) {
             0 => spec.run = Step::of(Kind::Noop, &[]),
             1 => spec.inputs.extend(rng.pick(&trees).cloned()),

@@ -35,6 +35,9 @@ const TIMEOUT_MAX_MS: u64 = 2_000;
 /// the grace period.
 const WRITE_DELAY_MAX_MS: u64 = 3_000;
 
+/// The keys in the credentials, if the remote is encrypted. Objects stay plain, and only name their key.
+pub const KEYS: [KeyId; 2] = [KeyId([1; 8]), KeyId([2; 8])];
+
 /// How requests to the remote fail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -97,6 +100,9 @@ struct Bucket {
     /// The machines that have credentials.
     authorized: BTreeSet<HostId>,
     requests: BTreeMap<Method, u64>,
+    has_keys: bool,
+    /// The encryption key with which each object was last sent.
+    encrypted: BTreeMap<String, KeyId>,
 }
 
 /// What becomes of one request.
@@ -127,6 +133,8 @@ impl SimRemote {
             lost: BTreeSet::new(),
             authorized: BTreeSet::new(),
             requests: BTreeMap::new(),
+            has_keys: false,
+            encrypted: BTreeMap::new(),
         };
         Self { trace, bucket: Shared::new(bucket) }
     }
@@ -147,6 +155,11 @@ impl SimRemote {
                 bucket.authorized.insert(host);
             }
         });
+    }
+
+    /// Adds [`KEYS`] to all credentials.
+    pub fn provision_keys(&self) {
+        self.bucket.write(|bucket| bucket.has_keys = true);
     }
 
     /// Replaces the failures of the requests that are sent from now on.
@@ -269,14 +282,20 @@ impl RemoteClients for Clients {
     fn open<'a>(
         &'a self,
         remote: &'a Remote,
-        _: Option<KeyId>,
+        current: Option<KeyId>,
     ) -> Reply<'a, Option<Arc<dyn RemoteClient>>> {
         let is_authorized = self.sim.bucket.read(|bucket| bucket.authorized.contains(&self.host));
         let client = (is_authorized && remote.kind == RemoteKind::S3).then(|| {
-            let client = Client { sim: self.sim.clone(), host: self.host, remote: remote.clone() };
+            let client =
+                Client { sim: self.sim.clone(), host: self.host, remote: remote.clone(), current };
             Arc::new(client) as Arc<dyn RemoteClient>
         });
         ready(Ok(client)).boxed()
+    }
+
+    fn key_ids(&self, _: String) -> Reply<'_, Vec<KeyId>> {
+        let has_keys = self.sim.bucket.read(|it| it.has_keys && it.authorized.contains(&self.host));
+        ready(Ok(if has_keys { KEYS.into() } else { Vec::new() })).boxed()
     }
 }
 
@@ -284,6 +303,7 @@ struct Client {
     sim: SimRemote,
     host: HostId,
     remote: Remote,
+    current: Option<KeyId>,
 }
 
 impl Client {
@@ -300,6 +320,8 @@ impl RemoteClient for Client {
     }
 
     fn put<'a>(&'a self, object: &'a RemoteObject, bytes: Bytes) -> Reply<'a, Option<String>> {
+        let used = object.key().or(self.current).map(|it| (key(&self.remote, &object.name), it));
+        self.sim.bucket.write(|bucket| bucket.encrypted.extend(used));
         self.send(Method::Put, &object.name, Some(bytes)).map(|sent| sent.map(|()| None)).boxed()
     }
 
@@ -320,6 +342,15 @@ impl RemoteClient for Client {
                 bytes[(number % (range.end - range.start)) as usize] ^= 0xff;
             }
             Ok(Bytes::from(bytes))
+        })
+    }
+
+    fn key_of<'a>(&'a self, object: &'a RemoteObject) -> Reply<'a, KeyId> {
+        Box::pin(async move {
+            self.get(object, 0..1).await?;
+            let key = key(&self.remote, &object.name);
+            let found = self.sim.bucket.read(|bucket| bucket.encrypted.get(&key).copied());
+            found.ok_or_else(|| RemoteError::new(RemoteFault::Corrupt, "it is not encrypted"))
         })
     }
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from dags import Dag
+from encryption import SECRETS
 from history import Call, action
 
 from client import Client, Refused, require
@@ -214,6 +215,13 @@ def pinning_unpin(call: Call) -> None:
 def remote_move(call: Call) -> None:
     remote = (call.step.remote or "r1") if call.shape == "archive" else None
     call.node.api.call(f"pin.{call.shape}", cid=call.dag.cid, remote=remote)
+
+
+@action(3, operations="remote.key.rotate remote.key.reencrypt")
+def remote_rekey(call: Call) -> None:
+    name = call.step.remote or "r1"
+    call.node.api.call("remote.key.rotate", name=name, key=list(SECRETS)[call.step.node % 2])
+    call.node.api.call("remote.key.reencrypt", name=name)
 
 
 @action(3, "store.gc block.rm cache.warm cache.move kubo cluster", "store.gc block.rm cache.warm cache.move")

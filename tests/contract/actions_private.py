@@ -34,3 +34,9 @@ def private_unpin(call: Call) -> None:
     with call.request() as request:
         call.model.withdraw(request, claim)
         call.node.client(claim.owner).call("pin.rm", cid=claim.cid, name=claim.key)
+
+
+@action(4, "archive archive restore", "pin.archive pin.restore")
+def private_move(call: Call) -> None:
+    remote = "r1" if call.shape == "archive" else None
+    call.cluster.api.call(f"pin.{call.shape}", cid=claim_of(call)[1].cid, remote=remote)

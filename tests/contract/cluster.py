@@ -10,6 +10,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Any, TypeVar
 
+from encryption import KEYS
 from harness import nodes
 from mocks import Bucket, Origin
 
@@ -28,6 +29,7 @@ class Setup:
     workers: int = 2
     replicas: str = "1"
     has_default_remote: bool = False
+    is_encrypted: bool = False
 
 
 def concurrently(function: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
@@ -47,6 +49,7 @@ class Node(nodes.Node):
         settings = {f"{api}_LISTEN": f"127.0.0.1:{port}" for port, api in listeners}
         settings |= {"GATEWAYS": cluster.origin.url, "STORAGE_ALLOW_VOLATILE": "true", "STORAGE_RESERVE": "0B"}
         settings |= {"TASKS_CPUS": "4", "INDEX_FLUSH": "0s", "CLUSTER_SECRET_FILE": cluster.secret("w" * 32)}
+        settings |= {f"REMOTE_{it.upper()}_ENCRYPTION_KEY": KEYS for it in REMOTES if cluster.setup.is_encrypted}
         self.role = "master" if "master" in init else "worker"
         if self.role == "master":
             settings["CLUSTER_MASTER_SECRET_FILE"] = cluster.secret("m" * 32)
@@ -189,7 +192,9 @@ class Cluster(ExitStack):
             bucket.lose(f"{name}/")
             options = {"endpoint": bucket.url, "grace_ms": 2000, "pack_bytes": 8192}
             options["is_default"] = self.setup.has_default_remote and name == REMOTES[0]
-            api.call("remote.add", name=name, url=f"s3://bucket/{name}", options=options)
+            api.call(
+                "remote.add", name=name, url=f"s3://bucket/{name}", options=options, encrypt=self.setup.is_encrypted
+            )
 
     def collect_garbage(self) -> None:
         def collect(node: Node) -> None:

@@ -10,6 +10,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from compare_formats import read_car
 from dags import Dag, car, text
+from encryption import decrypt
 
 ANY_PORT = ("127.0.0.1", 0)
 Reply = tuple[int, dict[str, str], bytes]
@@ -99,8 +100,9 @@ class Bucket(Server):
 
     def packs(self) -> dict[str, list[bytes]]:
         """The blocks in each pack."""
-        objects = self.objects.copy().items()
-        return {key: [data for _, data in read_car(pack)[1]] for key, pack in objects if key.endswith(".car")}
+        packs = {key: pack for key, pack in self.objects.copy().items() if key.endswith(".car")}
+        packs |= {key: decrypt(key.partition("/")[2], pack) for key, pack in packs.items() if ".enc/" in key}
+        return {key: [data for _, data in read_car(pack)[1]] for key, pack in packs.items()}
 
     def lose(self, prefix: str) -> None:
         with self.lock:

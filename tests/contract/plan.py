@@ -117,7 +117,7 @@ def draw_plan(seeds: list[int]) -> Plan:
     group = seeds[0] // SEEDS_PER_CLUSTER
     rng = random.Random(f"cluster {group}")
     masters, workers = rng.choice([(1, 2), (1, 2), (1, 1), (3, 0)])
-    setup = Setup(masters, workers, rng.choice(["1", "1", "1-2", "2"]), rng.random() < 0.5)
+    setup = Setup(masters, workers, rng.choice(["1", "1", "1-2", "2"]), rng.random() < 0.5, group % 3 == 1)
     steps = [step for seed in seeds for step in draw_history(seed)]
 
     def add(number: int, table: Table, do: str) -> None:

@@ -27,7 +27,6 @@ NOT_DRAWN = {
     "it pins content that the cluster can generate again": "index.publish",
     "it makes content unreadable on purpose": "deny.import deny.local.rm deny.stage",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
-    "it needs an encrypted remote, which remote_s3.sh tests": "remote.key.reencrypt remote.key.rotate",
     "it changes a namespace that all histories share; the program tests cover it": "files.private",
     "it needs a leecher, and the clusters have none": "pin.adopt",
     "members are removed only after a drain; the simulator draws that": "node.rm",

@@ -49,8 +49,9 @@ def restore(cluster: Cluster, survivors: list[Node], *source: str) -> None:
     cluster.members += survivors
     cluster.up()
     for site in cluster.call("site.ls")["items"]:
-        require(not site["has_key"], f"the backup has the key of the site {site['name']}")
-        if key := keys.get(site["id"]):
+        has_keys = cluster.setup.is_encrypted and "--remote" in source
+        require(site["has_key"] == has_keys, f"only an encrypted backup has the keys of sites, but it restored {site}")
+        if not has_keys and (key := keys.get(site["id"])):
             imported = cluster.call("site.key.import", name=site["name"], key=key)
             require(imported["has_key"] and imported["versions"] == site["versions"], f"{site} became {imported}")
     cluster.retry(lambda: [cluster.api.pages("remote.reconcile", name=name, action="adopt") for name in REMOTES])
