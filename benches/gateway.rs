@@ -13,6 +13,7 @@ use crate::sample;
 pub mod http;
 pub mod load;
 mod peers;
+pub mod private;
 mod wrk;
 
 use http::Url;

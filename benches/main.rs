@@ -70,6 +70,9 @@ struct Args {
     /// Measures this binary instead of building the one that packages carry (profile `dist`)
     #[arg(long, global = true, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// The binary that `gateway_private` compares with, such as an earlier release; by default the same one
+    #[arg(long, value_name = "FILE")]
+    baseline: Option<PathBuf>,
     /// Part of the full amount of work, in percent: for a quick look
     #[arg(long, global = true, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
     percent: u64,
@@ -165,6 +168,11 @@ const BENCHES: &[Bench] = &[
         name: "gateway_load",
         what: "peak memory with 1,000 slow readers; the slowest status and any election while the leader's gateway is saturated",
         run: gateway::load::load,
+    },
+    Bench {
+        name: "gateway_private",
+        what: "public content from a node that has private content too, beside a node of --baseline without any",
+        run: gateway::private::private,
     },
     Bench {
         name: "bitswap",
@@ -304,7 +312,8 @@ fn run(args: &Args) -> Result<bool> {
     if let Some(unknown) = args.names.iter().find(|name| BENCHES.iter().all(|b| b.name != **name)) {
         bail!("there is no bench {unknown}; --list shows all");
     }
-    let program = Program::new(args.binary.clone())?;
+    let mut program = Program::new(args.binary.clone())?;
+    program.baseline = args.baseline.clone();
     if let Some(Part::ClusterApiSide(side)) = &args.part {
         println!("{}", serde_json::to_string(&side.run(&program)?)?);
         return Ok(true);

@@ -26,6 +26,8 @@ const PROFILES: [&str; 3] = [PACKAGED, "release", "debug"];
 #[derive(Clone)]
 pub struct Program {
     binary: PathBuf,
+    /// Another binary to compare with.
+    pub baseline: Option<PathBuf>,
     settings: Vec<(&'static str, &'static str)>,
 }
 
@@ -48,7 +50,12 @@ impl Program {
                 target.join(PACKAGED).join("ipfs-kit")
             }
         };
-        Ok(Self { binary: launcher::existing(binary)?, settings: Vec::new() })
+        Ok(Self { binary: launcher::existing(binary)?, baseline: None, settings: Vec::new() })
+    }
+
+    /// The program to compare with; by default this one.
+    pub fn baseline(&self) -> Result<Self> {
+        Self::new(Some(self.baseline.as_ref().unwrap_or(&self.binary).clone()))
     }
 
     /// Cargo's profile of the binary, by the folder that it lies in.
