@@ -174,6 +174,6 @@ def await_removal(cluster: Cluster, node: Node) -> None:
 def check_moved(history: History) -> None:
     for grant in history.on_cluster.model.promised():
         if grant.claim.source == ANY:
-            claims = history.cluster.api.claims(grant.claim.cid)
+            claims = history.cluster.members[0].client(grant.claim.owner).claims(grant.claim.cid)
             is_kept = any(grant.is_direct or not it.get("direct") for it in claims)
             require(is_kept, f"{history.describe(grant.claim)} has not moved into the cluster")
