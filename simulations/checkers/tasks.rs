@@ -43,15 +43,18 @@ fn check_items(
     jobs: &JobRecord,
     found: &mut Vec<Violation>,
 ) {
+    let is_private = task.spec.names_private_content();
+    // Another task's result may be private too.
+    let reads_result = task.spec.inputs.iter().any(|input| input.starts_with("task:"));
     for (number, item) in (0..).zip(task.visible_items()) {
         let id = ItemId { task: id, number };
         let starts = jobs.starts.get(&id).map_or(&[][..], Vec::as_slice);
-        // TASK-4: a result is that of the last job that was started, it is private if an input is, and it is pinned.
+        // TASK-4: a result is that of the last job that was started, it is as private as the inputs, and it is pinned.
         let last = || starts.last().map(|token| result_of(LeaseId { item: id, token: *token }));
         let is_kept = |cid| state.pins().contains_key(cid) || ledger.old_roots.contains(cid);
         let is_right = |cid: &Cid| {
             Some(cid.public()) == last()
-                && (cid.is_private() || !task.spec.names_private_content())
+                && (cid.is_private() == is_private || cid.is_private() && reads_result)
                 && item.result_pin().is_some_and(is_kept)
         };
         if item.stage == Stage::Succeeded && !item.result().is_some_and(is_right) {
