@@ -12,7 +12,7 @@
 #   --program FILE       the ipfs-kit binary to measure
 #   --only PATTERN       run only the parts that match this regular expression: small_files, large_file_MIB, encryption
 #   --files N            files of 4 KiB (default 50000)
-#   --sizes MIB MIB      the sizes of the two large files (default 256 1024)
+#   --sizes MIB MIB      the sizes of the two large files (default 256 1024); encryption uses the smaller
 #   --idle-seconds N     how long to count the requests of an idle cluster (default 70)
 source "$(dirname "$0")/../tests/harness/lib.sh"
 

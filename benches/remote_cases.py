@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from statistics import median
 
 from compare_far import seconds
 from remote_nodes import KIB, MIB, REMOTE, URL, Member, Site, run_once, site_parser
@@ -117,11 +118,12 @@ def large_file(site: Site, mib: int) -> Iterator[Row]:
 
 def encryption(site: Site, mib: int) -> Iterator[Row]:
     file = site.network.path()
-    with file.open("wb") as output:
-        output.writelines(os.urandom(MIB) for _ in range(mib))
     rounds: dict[bool, list[tuple[float, float]]] = {False: [], True: []}
     # Each kind runs early and late, so that a filling bucket favours neither.
-    for is_encrypted in False, True, True, False:
+    for is_encrypted in (False, True, True, False) * 3:
+        # New content, because Garage stores equal blocks once, which only plain packs could have.
+        with file.open("wb") as output:
+            output.writelines(os.urandom(MIB) for _ in range(mib))
         master = start(site, site.server.url, is_encrypted)
         cid = master.add(file, "--name", "large")
         started = time.monotonic()
@@ -133,7 +135,7 @@ def encryption(site: Site, mib: int) -> Iterator[Row]:
         site.evict()
         site.assert_content(master, cid, file)
     for at, what in enumerate(("upload and verification", "sequential read")):
-        plain, encrypted = (min(times[at] for times in rounds[kind]) for kind in (False, True))
+        plain, encrypted = (median(times[at] for times in rounds[kind]) for kind in (False, True))
         yield f"Encrypted {what} of {mib} MiB", f"{mib / encrypted:.0f} MiB/s", ""
         yield "  plain", f"{mib / plain:.0f} MiB/s", ""
         yield "  ratio", f"{plain / encrypted:.2f}", "at least 0.9"
@@ -144,7 +146,7 @@ def benchmark(site: Site) -> None:
     options = site.network.options
     assert options.files >= 1000 and min(options.sizes) >= 4, "it takes at least 1,000 files and 4 MiB"
     parts = {"small_files": small_files(site)} | {f"large_file_{mib}": large_file(site, mib) for mib in options.sizes}
-    parts["encryption"] = encryption(site, max(options.sizes))
+    parts["encryption"] = encryption(site, min(options.sizes))
     selected = [rows for name, rows in parts.items() if options.only.search(name)]
     assert selected, "no measurement is selected"
     print(f"{'Measurement':62}{'Result':>12}  Target")
