@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message};
+use ipfs_kit_content::cid::versions;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::figures::{LocalTier, Pattern};
 use ipfs_kit_core::cache::guess::{Effect, Folder, Guesser, Read};
@@ -109,7 +110,8 @@ impl CacheActor {
         }
         let Deps { tiers, executor, .. } = self.deps.clone();
         let roots = self.made_private.iter().map(|(_, root)| root);
-        let roots = Vec::from_iter(roots.filter(|it| tiers.is_cached(&it.to_cid())).cloned());
+        let is_cached = |root: &&Cid| versions(&root.to_cid()).any(|it| tiers.is_cached(&it));
+        let roots = Vec::from_iter(roots.filter(is_cached).cloned());
         self.made_private.retain(|(since, _)| since.elapsed() < EVICTED_FOR);
         self.made_private.drain(..self.made_private.len().saturating_sub(EVICTED_MAX));
         ctx.task("evict", deadlines::DISK, async move {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::Runner;
-use ipfs_kit_content::cid::{Cid as BlockCid, Codec};
+use ipfs_kit_content::cid::{Cid as BlockCid, versions};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, Handles, Nothing, RemoteCids};
 use ipfs_kit_core::remote::catalog::{Catalog, CatalogStep, PinCopy, STEP_ITEMS_MAX};
@@ -24,9 +24,7 @@ const POLICY_POLL: Duration = Duration::from_secs(2);
 
 /// A gateway's subdomains use CIDv1, also for a pin with a CIDv0.
 fn spellings(root: &Cid) -> impl Iterator<Item = Cid> + use<> {
-    let cid = root.to_cid();
-    let v0 = BlockCid::new_v0(*cid.hash()).ok().filter(|_| Codec::of(&cid) == Some(Codec::DagPb));
-    v0.into_iter().chain([BlockCid::new_v1(cid.codec(), *cid.hash())]).map(Cid::from)
+    versions(&root.to_cid()).map(Cid::from)
 }
 
 /// It costs one load unless a remote archives unread pins.

@@ -280,6 +280,12 @@ pub(crate) fn cid_of_digest(version: Version, codec: Codec, digest: &[u8; 32]) -
     }
 }
 
+/// The CIDv0 of a block, if it can have one, and its CIDv1.
+pub fn versions(cid: &Cid) -> impl Iterator<Item = Cid> + use<> {
+    let v0 = Cid::new_v0(*cid.hash()).ok().filter(|v0| v0.codec() == cid.codec());
+    v0.into_iter().chain([Cid::new_v1(cid.codec(), *cid.hash())])
+}
+
 /// Whether `cid` contains its block, which therefore is never stored.
 pub(crate) fn is_inlined(cid: &Cid) -> bool {
     private::hash_function(cid.hash().code()) == IDENTITY

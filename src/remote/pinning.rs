@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{FutureExt, TryFutureExt};
 use ipfs_kit_actors::ports::remote::{Registered, Registration, RemoteClient, Reply};
-use ipfs_kit_content::cid::{Cid, Codec, Multihash};
+use ipfs_kit_content::cid::{self, Cid, Codec, Multihash};
 use ipfs_kit_core::ops::{ServicePin, ServicePinLsRequest, ServicePinPage};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 
@@ -322,9 +322,5 @@ fn probe_cid() -> Cid {
 
 /// The `cid` filter for a root. It names both versions, because a service may store the other one.
 fn versions(root: Cid) -> String {
-    let v1 = Cid::new_v1(root.codec(), *root.hash());
-    match Cid::new_v0(*root.hash()) {
-        Ok(v0) if root.codec() == v0.codec() => format!("{v0},{v1}"),
-        _ => v1.to_string(),
-    }
+    Vec::from_iter(cid::versions(&root).map(|it| it.to_string())).join(",")
 }

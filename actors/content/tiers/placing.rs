@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use ipfs_kit_content::cid::verify;
+use ipfs_kit_content::cid::{verify, versions};
 use ipfs_kit_content::walk::{DagWalk, WalkError};
 use ipfs_kit_core::cache::figures::{Amount, LocalTier};
 use ipfs_kit_core::cache::heat::Heat;
@@ -140,18 +140,24 @@ impl Tiers {
         CacheList { items, total: chosen(tier).map(|tier| self.held(tier).blocks).sum() }
     }
 
-    /// The cached blocks at and below a root, as far as blocks on this node lead to them.
+    /// The cached blocks at and below a root, as far as blocks on this node lead to them. A block may be cached under
+    /// either version of its CID.
     pub fn below(&self, root: &Cid) -> Result<BTreeSet<Cid>, PlaceError> {
         let mut walk = DagWalk::new([root.to_cid()], LEAVES)?;
         let mut cached = BTreeSet::new();
         while let Some(link) = walk.next(1).pop() {
-            let cid = Cid::from(&link);
-            match if cid.is_raw() { None } else { self.anywhere(&cid)? } {
+            let mut block = None;
+            for cid in versions(&link).map(Cid::from) {
+                if block.is_none() && !cid.is_raw() {
+                    block = self.anywhere(&cid)?;
+                }
+                if self.in_passing(&cid).is_some() || self.has(LocalTier::Disk, &cid) {
+                    cached.insert(cid);
+                }
+            }
+            match block {
                 Some(block) => walk.visited(&link, Some(&block))?,
                 None => walk.skip(&link)?,
-            }
-            if self.in_passing(&cid).is_some() || self.has(LocalTier::Disk, &cid) {
-                cached.insert(cid);
             }
         }
         Ok(cached)
