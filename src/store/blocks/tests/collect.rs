@@ -1,7 +1,7 @@
 //! Collection deletes what nobody marked, keeps everything else, and survives crashes.
 
 use super::*;
-use crate::disk::Loss;
+use crate::disk::{Full, Loss};
 
 fn keep_going(_: SweepProgress) -> SweepControl {
     SweepControl::Continue
@@ -290,6 +290,21 @@ fn a_full_disk_lets_no_marked_block_go_before_its_copy_is_durable() {
     collect(&store, 0..60, keep).unwrap();
     disk.crash_with(Loss::All);
     expect_only(&open(&disk).0, 0..60, keep);
+}
+
+#[test]
+fn garbage_in_a_segment_that_cannot_be_sealed_is_reported_as_postponed() {
+    let disk = SimDisk::new(1);
+    let options = BlockStoreOptions { segment_bytes: 4 << 20, ..OPTIONS };
+    let (store, _) = BlockStore::open(port(&disk), "blocks", options).unwrap();
+    store.put_many(&blocks(0..60)).unwrap();
+    store.sync().unwrap();
+    store.put_many(&[block(60)]).unwrap();
+    disk.fill_after(0, Full::Everything);
+    assert_eq!(collect(&store, 0..61, |_| false).unwrap().postponed_segments, 1);
+    disk.make_room();
+    assert_eq!(collect(&store, 0..61, |_| false).unwrap().postponed_segments, 0);
+    expect_only(&store, 0..61, |_| false);
 }
 
 #[test]
