@@ -10,8 +10,8 @@ use crate::figure::{Figure, Goal};
 use crate::program::Program;
 
 const STREAM_BYTES: u64 = 64 << 20;
-const ROUNDS: u64 = 9;
-const RUN_SECONDS: u64 = 2;
+const ROUNDS: u64 = 41;
+const RUN_SECONDS: u64 = 1;
 
 /// A node that has the same content privately too, and a share, beside the baseline with only the public content.
 pub fn private(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
