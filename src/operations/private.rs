@@ -171,7 +171,7 @@ async fn run_on_each(
         false => run_as_named(operations, route, route.clone_request(&*request)?, caller).await,
     };
     let is_about_claims = [ops::PinClaims::NAME, ops::PinRm::NAME].contains(&route.name);
-    let mut is_done = has_found(&result) && !is_for_all;
+    let mut is_done = has_found(&result) && (!is_for_all || result.is_err());
     if is_done && (!is_about_claims || result.is_err() || root.is_private()) {
         return result;
     }

@@ -139,7 +139,7 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
             deps.blocks.leases().iter().filter(counts).filter_map(leased_import).map(id::Cid::from),
         );
     }
-    // A private pin without a replica may have to be copied from public blocks.
+    // A private pin that awaits its first replica may have to be copied from public blocks.
     let mut new = Vec::from_iter(roots.iter().filter(|it| it.is_private()).cloned());
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
@@ -150,6 +150,7 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
         roots.extend(unassigned.map(|(it, is_direct)| scope(&it.cid, is_direct)));
         for (root, pin) in view.pins() {
             if let Some(pin) = root.is_private().then(|| pin.read())
+                && pin.spec.replicas_max > 0
                 && pin.pinned_on().next().is_none()
             {
                 new.push(scope(root, direct::is_direct(&pin.spec.metadata)));

@@ -249,8 +249,7 @@ impl ClusterState {
             claims.iter().filter(|it| is_meant(it, owner, which)).map(|it| it.source).min()
         });
         let is_first = |it: &Claim| !matches!(which, Which::Named(_)) || Some(it.source) == first;
-        self.end_claims(cid, |claim| is_meant(claim, owner, which) && is_first(claim), out);
-        out.extend(self.private_successor(cid, owner));
+        self.release_own(cid, owner, |claim| is_meant(claim, owner, which) && is_first(claim), out);
         self.done()
     }
 
@@ -277,6 +276,7 @@ impl ClusterState {
         }
         if left.is_empty() {
             self.put_pin(cid, None, out);
+            out.extend(ended.iter().find_map(|claim| self.private_successor(cid, claim.owner)));
         } else {
             let mut known = root.pin.spec.clone();
             known.size_bytes.take_if(|_| self.takes_stated_size(root.slot, &ended, &left));

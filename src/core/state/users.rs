@@ -56,17 +56,22 @@ impl ClusterState {
         all.into_iter().flatten().chain(own.into_iter().flatten())
     }
 
-    /// If a public pin has ended and its owner keeps the CID privately: a change of that pin that changes nothing, for
-    /// [`made_private`](crate::private::made_private). The private pins of others must stay unnoticed.
-    pub(super) fn private_successor(&self, cid: &Cid, owner: Owner) -> Option<Change> {
-        if Privacy(self.records()).is_unused() || self.pins.contains_key(cid) {
+    /// The root under which an owner would keep a public CID privately; `None` while there is no private content.
+    pub(super) fn private_root(&self, cid: &Cid, owner: Owner) -> Option<Cid> {
+        if Privacy(self.records()).is_unused() || cid.is_private() {
             return None;
         }
         let audience = match owner.user() {
             Some(user) => Accounts(self.records()).user(user)?.audience(),
             None => Audience::CLUSTER,
         };
-        let key = cid.for_audience(Some(audience));
+        Some(cid.for_audience(Some(audience)))
+    }
+
+    /// If a public pin has ended and its owner keeps the CID privately: a change of that pin that changes nothing, for
+    /// [`made_private`](crate::private::made_private). The private pins of others must stay unnoticed.
+    pub(super) fn private_successor(&self, cid: &Cid, owner: Owner) -> Option<Change> {
+        let key = self.private_root(cid, owner)?;
         let pin = self.pins.get(&key)?;
         Some(Change::Pin(Edit { key, old: SetHash::of(Some(pin)), new: Some(pin.clone()) }))
     }

@@ -1,5 +1,6 @@
 //! Privacy changes only on request, and neither claims nor content get lost when it does, or when a node moves.
 
+use ipfs_kit_core::id::Cid;
 use serde_json::{Value, json};
 
 use super::private::{CONTENT, GATEWAY, file, gateway, is_public, leecher, root};
@@ -46,6 +47,77 @@ async fn content_that_is_made_private_leaves_the_caches() {
         assert!(eventually(is_absent).await, "{name}");
         assert!(master.says(&["cat", &path]).await.contains(CONTENT));
     }
+}
+
+#[tokio::test]
+async fn either_cid_version_leaves_the_caches_however_the_public_claim_ends() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &GATEWAY).await;
+    let leecher = leecher(&place, &master).await;
+    let alice = User::add(&place, &master, &worker, "alice", &[]).await;
+    for name in ["v0", "v1"] {
+        let path = file(&place, name);
+        let cid = root(&alice.json(&["add", "--cid-version", "0", &path]).await);
+        alice.says(&["add", "--cid-version", "0", "--private", "--name", "kept", &path]).await;
+        let v1 = cid.parse::<Cid>().unwrap().to_cid().into_v1().unwrap().to_string();
+        let read = if name == "v0" { &cid } else { &v1 };
+        assert!(is_public(&leecher, read).await);
+        // The lease of an import would outlast a pin that ends at once.
+        worker.until(&["store", "stat"], |store| store["leases"] == 0).await;
+        if name == "v0" {
+            alice.says(&["pin", "set", &cid, "--name", name, "--expire", "2s"]).await;
+        } else {
+            alice.says(&["pin", "rm", &cid, "--name", name]).await;
+        }
+        let is_absent = async || {
+            for node in [&master, &worker] {
+                node.says(&["store", "gc"]).await;
+            }
+            !is_public(&leecher, read).await
+        };
+        assert!(eventually(is_absent).await, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn no_private_pin_is_removed_if_the_public_one_cannot_be() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    file(&place, "site/index.html");
+    let site = place.path("site");
+    node.says(&["publish", text(&site), "--name", "site"]).await;
+    let cid = root(&node.json(&["add", "-r", "--private", text(&site)]).await);
+    let removal = node.run(&["-y", "pin", "rm", &cid, "--all"]).await;
+    assert!(!removal.status.success() && removal.stderr.contains("site"), "{removal:?}");
+    assert_eq!(privacies(&node, &cid).await, [false, true]);
+}
+
+#[tokio::test]
+async fn unpinned_public_blocks_stay_until_a_private_pin_has_copied_them() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &GATEWAY).await;
+    // It has no blocks, so it leaves the copying to the holder.
+    let leecher = leecher(&place, &master).await;
+    let alice = User::add(&place, &master, &leecher, "alice", &[]).await;
+    file(&place, "tree/a");
+    let cid = root(&master.json(&["add", "-r", "--on", "m", text(&place.path("tree"))]).await);
+    alice.says(&["pin", "add", &cid, "--on", "m", "--name", "public"]).await;
+    let other = root(&master.json(&["add", "--on", "m", &file(&place, "other")]).await);
+    let folder = worker.folder_after_kill().await;
+    alice.says(&["pin", "add", &cid, "--private", "--on", "w", "--name", "private"]).await;
+    alice.says(&["pin", "rm", &cid, "--name", "public"]).await;
+    master.says(&["pin", "rm", &cid, "--name", "tree"]).await;
+    master.says(&["pin", "rm", &other]).await;
+    let is_collected = async |cid: &str| {
+        master.says(&["store", "gc"]).await;
+        gateway(&master, &format!("/ipfs/{cid}")).await.0 != 200
+    };
+    assert!(eventually(async || is_collected(&other).await).await);
+    assert!(!is_collected(&format!("{cid}/a")).await);
+
+    let _worker = Node::up(&folder, &GATEWAY).await;
+    assert!(eventually(async || is_collected(&cid).await).await);
+    assert!(alice.says(&["cat", &format!("{cid}/a")]).await.contains(CONTENT));
 }
 
 #[tokio::test]

@@ -296,6 +296,15 @@ async fn a_share_opens_one_subtree_until_it_ends() {
     for node in [&master, &worker] {
         assert!(eventually(async || gateway(node, &path).await.0 == 404).await);
     }
+
+    // A leecher's gateway serves no shares, so the link must not name it.
+    let leecher = leecher(&place, &master).await;
+    setup::until_accepted(&place, &leecher, &alice.token()).await;
+    let alice = User { node: &leecher, token_file: alice.token_file };
+    let share = alice.json(&["share", "create", &format!("{tree}/other")]).await;
+    let link = share["url"].as_str().unwrap();
+    assert!(link.starts_with("/share/"), "{link}");
+    assert_eq!(gateway(&master, link).await.0, 200);
 }
 
 #[tokio::test]

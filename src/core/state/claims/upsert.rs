@@ -121,24 +121,50 @@ impl ClusterState {
 
     /// The new root may need blocks of the old one, so these stay until it has its replicas.
     fn replace(&mut self, old: &Predecessor, key: Key<'_>, new: &PinSpec, out: &mut Vec<Change>) {
-        let Some(Claim { id, .. }) = self.predecessor(key.owner, old) else { return };
+        let Some(claim) = self.predecessor(key.owner, old) else { return };
+        let id = claim.id;
         if old.cid == new.cid {
             return self.end_claims(&old.cid, |it| it.id == id && !key.is(it), out);
         }
         if !self.lacks_replicas(&new.cid, new.replicas_min) {
             return self.end_claims(&old.cid, |it| it.id == id, out);
         }
-        let name = format!("{REPLACED_PREFIX}{}", id.0);
+        self.mark_replaced(&old.cid, &claim, &new.cid, out);
+    }
+
+    /// Ends an owner's claims. If the owner's private pin has yet to copy the content, one of them counts as replaced.
+    pub(in crate::state) fn release_own(
+        &mut self,
+        cid: &Cid,
+        owner: Owner,
+        meant: impl Fn(&Claim) -> bool,
+        out: &mut Vec<Change>,
+    ) {
+        let private = self.private_root(cid, owner).filter(|root| self.lacks_replicas(root, 1));
+        let kept = private.and_then(|private| {
+            let is_own = |it: &Claim| it.owner == owner && it.source != Source::Replaced;
+            let claim = self.claims(cid).into_iter().find(|it| is_own(it) && meant(it))?;
+            self.mark_replaced(cid, &claim, &private, out);
+            Some(claim.id)
+        });
+        self.end_claims(cid, |claim| meant(claim) && Some(claim.id) != kept, out);
+    }
+
+    fn mark_replaced(&mut self, root: &Cid, old: &Claim, new: &Cid, out: &mut Vec<Change>) {
+        let name = format!("{REPLACED_PREFIX}{}", old.id.0);
         let latest_ms = self.clock_ms.saturating_add(REPLACED_TTL_MS);
-        self.emit_claim("added", &old.cid, key.owner, &name);
-        self.emit_claim("removed", &old.cid, key.owner, &old.name);
-        self.edit_claims(&old.cid, out, |claim| {
-            if claim.id == id {
+        // After a change of privacy, these may be the only blocks of content that the owner still wants.
+        let expires_ms = (root.public() != new.public())
+            .then(|| old.expires_ms.map_or(latest_ms, |it| it.min(latest_ms)));
+        self.emit_claim("added", root, old.owner, &name);
+        self.emit_claim("removed", root, old.owner, &old.name);
+        self.edit_claims(root, out, |claim| {
+            if claim.id == old.id {
                 (claim.source, claim.name) = (Source::Replaced, name.clone());
-                claim.expires_ms = Some(claim.expires_ms.map_or(latest_ms, |it| it.min(latest_ms)));
+                claim.expires_ms = expires_ms;
             }
         });
-        self.claims.replaced.entry(new.cid.clone()).or_default().insert((old.cid.clone(), id));
+        self.claims.replaced.entry(new.clone()).or_default().insert((root.clone(), old.id));
     }
 
     /// Whether a root is pinned, and has fewer replicas than both its minimum and `enough`.

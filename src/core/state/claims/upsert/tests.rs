@@ -6,8 +6,11 @@ use super::*;
 use crate::claim::{Filter, Which};
 use crate::command::Op;
 use crate::fixture::{World, cid, pin_spec};
+use crate::id::Audience;
 use crate::level::Level;
 use crate::pin::{ReplicaState, direct};
+use crate::private::put_audience;
+use crate::records::TableId;
 use crate::setting::Setting;
 
 const OWNER: Owner = Owner::Cluster;
@@ -88,6 +91,38 @@ fn replaced_roots_stay_until_the_last_successor_has_its_replicas() {
     for world in [world, expired] {
         assert_eq!(all(&world), [Source::Native]);
         assert!(world.state.claims.replaced.is_empty());
+    }
+}
+
+#[test]
+fn a_public_claim_stays_until_its_private_pin_has_copied_the_content() {
+    let root = cid(1).for_audience(Some(Audience::CLUSTER));
+    let mut private = upsert(1, Source::Native, "site");
+    private.claim.placed.spec.cid = root.clone();
+    let release = |cid: &Cid| Op::Release { cid: cid.clone(), owner: OWNER, which: Which::Only };
+    for is_replaced in [true, false] {
+        let mut world = world();
+        let writes = vec![put_audience(Audience::CLUSTER)];
+        world.run(Op::WriteRecords { table: TableId::PRIVATE, writes });
+        run(&mut world, upsert(1, Source::Native, "site"));
+        world.report(1, 2, ReplicaState::Pinned);
+        if is_replaced {
+            assert!(run(&mut world, replacing(1, private.clone())));
+        } else {
+            assert!(run(&mut world, private.clone()));
+            world.run(release(&cid(1)));
+        }
+        world.state = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
+        world.state.clock_ms += 2 * REPLACED_TTL_MS;
+        world.run(Op::Expire);
+        assert_eq!(sources(&world, 1), [Source::Replaced]);
+        assert_eq!(world.state.broken_claims(), Vec::<String>::new());
+
+        for removed in [&root, &cid(1)] {
+            let mut world = world.clone();
+            world.run(release(removed));
+            assert_eq!(sources(&world, 1), []);
+        }
     }
 }
 
