@@ -56,6 +56,7 @@ impl Staging {
         metadata.insert(REMOTE_KEY.to_owned(), NO_REMOTE.to_owned());
         let options = AddOptions {
             name: format!("remote-import-{:032x}", short_hash(&location.url())),
+            private: target.private,
             profile: target.profile.clone(),
             replicas_min: Some(1),
             replicas_max: Some(1),
