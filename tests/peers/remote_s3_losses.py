@@ -241,6 +241,25 @@ def loss_of_the_cluster_with_copied_files(site: Site) -> None:
     wait_for_markers(site)
 
 
+def loss_of_the_masters_that_had_the_newest_files(site: Site) -> None:
+    master = site.single_master("--default")
+    others = [site.joiner(master, "master", name) for name in ("m2", "m3")]
+    site.join(*others)
+    eventually("all vote", lambda: [it["raft"] for it in master.json("node", "ls")] == ["voter"] * 3)
+    master.run("remote", "set", REMOTE, "--grace", "1h")
+    wait_for_markers(site, write(master, "/a"))
+    master.kill()
+    eventually("another master leads", lambda: others[0].run("remote", "status", check=False) is not None)
+    wait_for_markers(site, write(others[0], "/b"))
+    for other in others:
+        other.destroy()
+    master.run("-y", "cluster", "recover")
+    master.up()
+    eventually("the recovered master leads", lambda: master.run("remote", "status", check=False) is not None)
+    assert master.json("remote", "reconcile", REMOTE, "--adopt")["files"] == ["cluster"]
+    assert names(master) == ["a", "b"]
+
+
 def loss_of_the_cluster_after_the_root_of_the_files_was_pinned(site: Site) -> None:
     master = site.single_master("--default")
     master.run("remote", "set", REMOTE, "--grace", "1h")
@@ -352,6 +371,7 @@ CASES = [
     loss_of_the_master_after_a_pin_got_a_replica_and_a_copy,
     loss_of_the_master_and_of_access_to_the_bucket,
     loss_of_the_cluster_with_copied_files,
+    loss_of_the_masters_that_had_the_newest_files,
     loss_of_the_cluster_after_the_root_of_the_files_was_pinned,
     joining_with_a_pin_that_declined_the_default_remote,
     loss_of_the_cluster_and_of_the_newest_copy_of_files,

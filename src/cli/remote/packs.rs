@@ -183,7 +183,7 @@ pub(super) async fn reconcile<W: Write>(
                 .to_owned()
         }
         ReconcileAction::Adopt => {
-            format!("the intact ones were adopted; roots pinned as archived: {}", total.pinned)
+            format!("the intact ones were adopted; roots pinned as recovered: {}", total.pinned)
         }
         ReconcileAction::Delete => "the unknown ones were deleted".to_owned(),
     });

@@ -85,7 +85,6 @@ impl ClusterState {
             epoch.is_none_or(|it| it > self.epoch) || self.pins.get(root).is_none()
         });
         self.begin_history(now_ms.max(self.epoch + 1));
-        self.note_restored_files();
         latest.retain(|key, root| {
             !read_namespace(self.records(), key).is_ok_and(|it| it.root() == Some(root))
         });
@@ -166,7 +165,6 @@ impl ClusterState {
         // The run was for the members of the backup. Its moves become obsolete below, and the leader cancels them.
         self.rebalance(&RebalanceStep::Stop, &mut Vec::new())?;
         self.remember_members(now_ms)?;
-        self.note_restored_files();
         self.removed.clear();
         self.windows.clear();
         let members: Vec<NodeId> = self.members.keys().copied().collect();
@@ -196,6 +194,7 @@ impl ClusterState {
             let _ = self.write_records(TableId::PRIVATE, &[remove_share(id)], &mut Vec::new());
         }
         self.remotes.doubt();
+        self.note_restored_files();
         self.tasks.begin_history(self.moment(), epoch);
     }
 
