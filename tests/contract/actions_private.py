@@ -1,9 +1,9 @@
 """Private claims of different owners on overlapping DAGs, and a public one on a block that they share."""
 
 from dags import car
-from history import PRIVATE, Call, action
+from history import CHANGED, PRIVATE, Call, action
 
-from model import OPERATOR, Claim, Grant
+from model import OPERATOR, Claim, Grant, Request
 
 # Each root has one owner, because the events find a claim's pin by its CID.
 OWNERS = {"leaf": OPERATOR, "file-v0": OPERATOR}
@@ -40,3 +40,20 @@ def private_unpin(call: Call) -> None:
 def private_move(call: Call) -> None:
     remote = "r1" if call.shape == "archive" else None
     call.cluster.api.call(f"pin.{call.shape}", cid=claim_of(call)[1].cid, remote=remote)
+
+
+@action(6, "replace remove", "pin.add pin.rm")
+def private_change(call: Call) -> None:
+    """The content stays readable at every step, also if the public claim ends before the private pin has a replica."""
+    name, claim = claim_of(call)
+    dag = call.history.dags[CHANGED + name]
+    claim, query = claim._replace(cid=dag.cid), {"name": "p", "pin_roots": True, "private": False}
+    # One of the two claims always exists, so the first stands for both and the second is only possible.
+    call.model.grant(Grant(Request(), claim._replace(key="q"), dag), "q")
+    with call.request() as request:
+        call.model.grant(Grant(request, claim, dag), "p|q")
+        call.node.client(claim.owner).json("native", "PUT /dag/import", query, car([dag], dag.blocks.items()))
+    client = call.cluster.member(call.step.node + 1).client(claim.owner)
+    client.call("pin.add", cid=dag.cid, name="p" if call.shape == "replace" else "q", private=True)
+    if call.shape == "remove":
+        client.call("pin.rm", cid=dag.cid, name="p")

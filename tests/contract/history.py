@@ -17,8 +17,8 @@ from model import OPERATOR, Claim, Grant, Model, Request, now
 EXPIRY_MS = {"soon": 1500, "late": 86_400_000}
 # How long an action waits for a response or for background work. Giving up is no failure; less is promised then.
 WAIT_SECONDS = 15
-# Begins the names of a second set of DAGs, which only the private actions use.
-PRIVATE = "private "
+# Begin the names of two more sets of DAGs: those that are added privately, and those that are made private.
+PRIVATE, CHANGED = "private ", "changed "
 
 
 @dataclass(frozen=True)
@@ -93,6 +93,7 @@ class History:
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.seed, self.dags = cluster, seed, pool(seed)
         self.dags |= {PRIVATE + name: dag for name, dag in pool(-1 - seed).items()}
+        self.dags |= {CHANGED + name: dag for name, dag in pool(-(2**32) - seed).items()}
         self.site = f"h{seed}"
         # Until a task has succeeded.
         self.dags["result"] = self.dags["file"]
