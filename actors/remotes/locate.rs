@@ -1,5 +1,6 @@
 //! Finds blocks in the packs, on a master or a standalone node. Each pack's index is read once, when it is first needed.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -19,7 +20,9 @@ use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
 use crate::Remotes;
-use crate::catalogs::{Stopped, on_bulk_lane, read_catalog, read_catalogs, remote_client};
+use crate::catalogs::{
+    Stopped, has_private, on_bulk_lane, read_catalog, read_catalogs, remote_client,
+};
 use crate::memory::Loading;
 
 const LOADED_AT_ONCE: usize = 16;
@@ -33,11 +36,19 @@ const LOAD_WITHIN: Duration = Duration::from_secs(12);
 /// Locations of one block in a response.
 const LOCATIONS_MAX: usize = 3;
 
-/// A block's readable places in one remote, each with the state of its pack.
-fn places(catalog: &Catalog, locator: &Locator, cid: &Cid) -> Vec<(PackState, Place)> {
-    let with_state = |place: Place| Some((catalog.packs().get(&place.pack)?.state, place));
-    let found = locator.find(BlockKey::of(&cid.to_cid())).filter_map(with_state);
-    found.filter(|(state, _)| state.is_readable()).collect()
+/// Gives a block's readable places in one remote, each with the state of its pack. Beside private content, superseded
+/// packs are left out: they have the public blocks of what was made private.
+fn places(
+    catalog: &Catalog,
+    has_private: bool,
+) -> impl Fn(&Locator, &Cid) -> Vec<(PackState, Place)> {
+    let hides = LazyCell::new(move || has_private && !catalog.may_need_superseded());
+    move |locator, cid| {
+        let with_state = |place: Place| Some((catalog.packs().get(&place.pack)?.state, place));
+        let found = locator.find(BlockKey::of(&cid.to_cid())).filter_map(with_state);
+        let is_hidden = |pack| catalog.is_superseded(pack) && *hides;
+        found.filter(|(state, place)| state.is_readable() && !is_hidden(place.pack)).collect()
+    }
 }
 
 /// The next packs to load. Those of the block's own copy come first, because a read begins with a pin's root.
@@ -95,11 +106,13 @@ impl Handles<ops::RemoteLocate, Caller> for Remotes {
 fn locations(service: &Remotes, remotes: &[Remote], cids: &[Cid]) -> RemoteLocations {
     let mut found = vec![Vec::new(); cids.len()];
     let (mut numbers, mut packs) = (BTreeMap::new(), Vec::new());
+    let has_private = has_private(&service.ctx);
     for remote in remotes {
         let memory = service.of(remote);
         read_catalog(&service.ctx, remote, |catalog| {
+            let places = places(catalog, has_private);
             for (cid, found) in cids.iter().zip(&mut found) {
-                for (state, place) in memory.locator.read(|it| places(catalog, it, cid)) {
+                for (state, place) in memory.locator.read(|it| places(it, cid)) {
                     let Place { pack: id, offset, len } = place;
                     let Some(pack) = catalog.packs().get(&id) else { continue };
                     let pack = *numbers.entry((&remote.name, id)).or_insert_with(|| {
@@ -179,8 +192,9 @@ pub(crate) async fn load_indexes(
 ) -> Result<bool, Stopped> {
     let memory = service.of(remote);
     let is_found = |cid| {
+        let has_private = has_private(&service.ctx);
         let found = read_catalog(&service.ctx, remote, |it| {
-            memory.locator.read(|all| places(it, all, cid))
+            memory.locator.read(|all| places(it, has_private)(all, cid))
         });
         found.into_iter().flatten().any(|(state, _)| state < PackState::Damaged)
     };

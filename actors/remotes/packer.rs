@@ -51,6 +51,8 @@ pub(crate) struct Batch {
     pub(crate) pins: Vec<PackedPin>,
     /// The packs of earlier rounds that this batch is the first to rely on.
     pub(crate) reused: Vec<PackId>,
+    /// A pin that earlier batches began, and that is no longer due.
+    pub(crate) abandoned: Option<PackedPin>,
 }
 
 /// The pin that is being walked.
@@ -111,7 +113,8 @@ impl<'a> Packer<'a> {
         }
         self.recent.push_back(BTreeMap::new());
         let (mut pins, mut is_private) = (Vec::new(), false);
-        let mut resumed = self.current.take().filter(|it| self.is_due(&it.pin.root));
+        let mut resumed = self.current.take();
+        let abandoned = resumed.take_if(|it| !self.is_due(&it.pin.root)).map(|it| it.pin);
         while !writer.is_full() && self.failures < FAILURES_MAX {
             let Some(mut current) = resumed.take().or_else(|| self.begin()) else { break };
             // Other programs reject a whole CAR that has one private block.
@@ -130,7 +133,8 @@ impl<'a> Packer<'a> {
         self.seen.insert(id);
         let used = pins.iter().flat_map(|pin| pin.packs.keys().copied());
         let reused = used.filter(|id| self.seen.insert(*id)).collect();
-        (pack.is_some() || !pins.is_empty()).then_some(Batch { pack, pins, reused })
+        let is_empty = pack.is_none() && pins.is_empty() && abandoned.is_none();
+        (!is_empty).then_some(Batch { pack, pins, reused, abandoned })
     }
 
     fn is_due(&self, root: &Cid) -> bool {

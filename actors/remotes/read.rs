@@ -24,7 +24,7 @@ use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Remotes;
-use crate::catalogs::{known_remotes, on_bulk_lane, read_catalogs, remote_client};
+use crate::catalogs::{has_private, known_remotes, on_bulk_lane, read_catalogs, remote_client};
 
 /// Bytes of blocks that one call reads.
 const READ_BYTES_MAX: u64 = 32 << 20;
@@ -62,7 +62,7 @@ impl Remotes {
 
 /// Packs mix the blocks of all audiences, so a leecher gets no ranges of them once there is private content.
 fn may_read_packs(ctx: &Context, caller: Caller) -> bool {
-    ctx.is_trusted(caller) || ctx.privacy(|privacy| privacy.audiences().next().is_none())
+    ctx.is_trusted(caller) || !has_private(ctx)
 }
 
 async fn read_through_master(ctx: &Context, request: RemoteCids) -> FromRemotes {

@@ -1,6 +1,7 @@
 //! Uploads the pins that are due: the intent is committed, the pack and its index are written and read back, and only
 //! then are the pack and the copies committed.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
@@ -18,8 +19,8 @@ use tokio::time::Instant;
 
 use crate::Remotes;
 use crate::catalogs::{
-    POLL, Stopped, applied_index, commit_step, current_catalogs, encryption_of, on_bulk_lane,
-    read_back, read_catalog, remote_client,
+    POLL, Stopped, applied_index, commit_step, current_catalogs, encryption_of, has_private,
+    mark_packs, on_bulk_lane, read_back, read_catalog, remote_client,
 };
 use crate::copies::{copy_of, store_copies, verify_replacements};
 use crate::integrity::probe_packs;
@@ -94,27 +95,54 @@ async fn upload(
     let batches = stream::unfold(packer, |mut packer| async move {
         packer.next().await.map(|batch| (batch, packer))
     });
-    let store = |Batch { pack, pins, reused }| async move {
+    let store = |Batch { pack, pins, reused, abandoned }| async move {
+        let written = pack.as_ref().map(|(id, _)| *id);
         if let Some((id, packed)) = pack {
             store_pack(service, remote, id, packed).await?;
         }
         // A copy with a pack that turns out damaged is not stored, and its next attempt uploads those blocks.
         probe_packs(&service.ctx, remote, reused).await?;
         verify_replacements(service, remote, &pins, began).await?;
-        Ok::<_, Stopped>(pins)
+        Ok::<_, Stopped>((written, pins, abandoned))
     };
     // In order, so that a pin's earlier packs are stored when its last one is.
     let mut stored = Box::pin(batches.map(store).buffered(PACKS_AT_ONCE));
-    while let Some(pins) = stored.next().await {
+    let mut written = BTreeSet::new();
+    while let Some(batch) = stored.next().await {
+        let (pack, pins, abandoned) = batch?;
+        written.extend(pack);
+        let public = pins.iter().chain(&abandoned).filter(|pin| !pin.root.is_private());
+        let new_packs = Vec::from_iter(public.map(|pin| {
+            (
+                pin.root.clone(),
+                pin.packs.keys().copied().filter(|id| written.contains(id)).collect(),
+            )
+        }));
         match remote.kind {
-            RemoteKind::Storacha => register_uploads(service, remote, client, pins?).await?,
+            RemoteKind::Storacha => register_uploads(service, remote, client, pins).await?,
             _ => {
-                let copies = pins?.into_iter().map(|it| copy_of(it, String::new()));
+                let copies = pins.into_iter().map(|it| copy_of(it, String::new()));
                 store_copies(service, remote, copies.collect()).await?
             }
         }
+        repack_unpinned(&service.ctx, remote, new_packs).await?;
     }
     Ok(())
+}
+
+/// A pin that has ended during its upload may have been made private, and the state does not know its packs.
+async fn repack_unpinned(
+    ctx: &Context,
+    remote: &Remote,
+    mut pins: Vec<(Cid, Vec<PackId>)>,
+) -> Result<(), Stopped> {
+    if !has_private(ctx) {
+        return Ok(());
+    }
+    let state = &ctx.consensus().state;
+    state.read(|state| pins.retain(|(root, _)| !state.pins().contains_key(root)));
+    let packs = Vec::from_iter(BTreeSet::from_iter(pins.into_iter().flat_map(|(_, packs)| packs)));
+    mark_packs(ctx, remote, &packs, PackState::Sparse).await
 }
 
 async fn store_pack(

@@ -8,6 +8,7 @@ from pathlib import Path
 import remote_s3_encrypted
 import remote_s3_faults
 import remote_s3_losses
+import remote_s3_private
 from harness.runner import run
 from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, URL, Member, Site, digests, eventually, on_site, site_parser
 from remote_proxy import Interruption, count
@@ -316,6 +317,7 @@ CASES = [
     a_standalone_node_archives_and_backs_up,
     restored_files_are_fetched_before_a_cluster_is_founded,
     *remote_s3_encrypted.CASES,
+    *remote_s3_private.CASES,
     *remote_s3_faults.CASES,
     *remote_s3_losses.CASES,
 ]

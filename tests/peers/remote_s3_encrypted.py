@@ -323,19 +323,7 @@ def encrypted_packs_are_decrypted_without_a_cluster(site: Site) -> None:
     assert site.node("restored", "--role", "master").json("cluster", "restore", plain / backup)["pins"] >= 1
 
 
-def archived_private_pins_keep_no_public_blocks(site: Site) -> None:
-    master, _ = encrypted_master(site)
-    file = site.network.file(2 * MIB)
-    cid = master.add(file, "--private", "--replicas", 0, "--remote", REMOTE)
-    site.wait_until_empty(MIB)
-    master.add(file, "--name", "public")
-    master.run("pin", "rm", cid, "--name", "public")
-    site.wait_until_empty(MIB)
-    site.assert_content(master, cid, file)
-
-
 CASES = [
-    archived_private_pins_keep_no_public_blocks,
     encrypted_bucket_and_key_restore_everything,
     encrypted_remotes_need_the_key_on_every_master,
     encrypted_objects_that_were_changed_are_detected,

@@ -28,7 +28,7 @@ pub const COPY_PACKS_MAX: usize = 50_000;
 pub enum PackState {
     /// It was read back intact. Only such packs take the place of an upload.
     Stored,
-    /// Little of it is used, or it has an earlier key, so the pins that use it are uploaded again.
+    /// Little of it is used, it has an earlier key, or some of it is now private, so its pins are uploaded again.
     Sparse,
     /// It is missing or corrupt, so the pins that use it are uploaded again. Some blocks may still be readable.
     Damaged,
@@ -220,6 +220,17 @@ impl Catalog {
     /// The bytes that copies use of a pack, with shared blocks counted for each; `None` if no copy uses it.
     pub fn used_bytes(&self, pack: PackId) -> Option<u64> {
         self.used.get(&pack).map(|(_, bytes)| *bytes)
+    }
+
+    /// Whether a pack was to be rewritten, and all its copies have left it.
+    pub fn is_superseded(&self, pack: PackId) -> bool {
+        self.packs.get(&pack).is_some_and(|it| it.state == PackState::Sparse)
+            && !self.used.contains_key(&pack)
+    }
+
+    /// Whether a pin may lack blocks that only superseded packs have. It reads all packs.
+    pub fn may_need_superseded(&self) -> bool {
+        self.needs_reconcile && !self.pending.is_empty() || self.damaged_packs() > 0
     }
 
     /// The handle of a root that the remote may list.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::catalog::{Catalog, CatalogPart, SizeClass, Wanted};
+use super::catalog::{Catalog, CatalogPart, CatalogStep, PackState, SizeClass, Wanted};
 use super::evidence::Evidence;
+use super::objects::PackId;
 use super::op::RemoteOp;
 use super::{REMOTES_MAX, Remote, marks};
 use crate::command::Refusal;
@@ -231,6 +232,33 @@ impl Catalogs {
             }
         }
         self.derive(root, pin);
+    }
+
+    /// The packs of a root's copies that are not being replaced, by remote.
+    pub(crate) fn stored_packs(&self, root: &Cid) -> Vec<(String, Vec<PackId>)> {
+        let stored = |catalog: &Catalog| {
+            let is_stored = |id: &PackId| {
+                catalog.packs().get(id).is_some_and(|it| it.state == PackState::Stored)
+            };
+            (catalog.remote.name.clone(), catalog.packs_of(root).filter(is_stored).collect())
+        };
+        self.all().map(stored).collect()
+    }
+
+    /// Has a root's former packs rewritten where its copy has ended, so that they get [superseded](Catalog::is_superseded).
+    pub(crate) fn repack_without(
+        &mut self,
+        root: &Cid,
+        packs: Vec<(String, Vec<PackId>)>,
+        now_ms: u64,
+    ) {
+        for (name, ids) in packs.into_iter().filter(|(_, ids)| !ids.is_empty()) {
+            if let Some(catalog) = self.by_name.get_mut(&name)
+                && !catalog.copies().contains_key(root)
+            {
+                catalog.step(&CatalogStep::Mark(ids, PackState::Sparse), now_ms);
+            }
+        }
     }
 
     /// A root is now wanted on a remote for longer than before.

@@ -236,54 +236,6 @@ impl ClusterState {
         }
     }
 
-    /// Ends claims that [`ClusterState::judge`] has found to be there and the owner's.
-    pub(super) fn release(
-        &mut self,
-        cid: &Cid,
-        owner: Owner,
-        which: &Which,
-        out: &mut Vec<Change>,
-    ) -> Executed {
-        // Sources can share a name, and one request removes one claim.
-        let first = self.with_claims(cid, |claims| {
-            claims.iter().filter(|it| is_meant(it, owner, which)).map(|it| it.source).min()
-        });
-        let is_first = |it: &Claim| !matches!(which, Which::Named(_)) || Some(it.source) == first;
-        self.release_own(cid, owner, |claim| is_meant(claim, owner, which) && is_first(claim), out);
-        self.done()
-    }
-
-    /// Ends those of a root's claims that are `meant`, and its pin with the last one.
-    pub(super) fn end_claims(
-        &mut self,
-        cid: &Cid,
-        meant: impl Fn(&Claim) -> bool,
-        out: &mut Vec<Change>,
-    ) {
-        let Some((root, claims)) = self.open(cid) else { return };
-        let was_one = claims.len() == 1;
-        let (ended, left): (Vec<_>, Vec<_>) = claims.into_iter().partition(meant);
-        if !was_one {
-            // What the pin of a root with one claim tells of is noted there.
-            let gone = if left.len() == 1 { &left[..] } else { &[] };
-            for claim in ended.iter().chain(gone) {
-                self.claims.unindex(&root.pin.spec.cid, claim);
-            }
-        }
-        for claim in &ended {
-            self.emit_claim("removed", cid, claim.owner, &claim.name);
-            self.claims.discount(claim.owner, root.pin.spec.size_bytes);
-        }
-        if left.is_empty() {
-            self.put_pin(cid, None, out);
-            out.extend(ended.iter().find_map(|claim| self.private_successor(cid, claim.owner)));
-        } else {
-            let mut known = root.pin.spec.clone();
-            known.size_bytes.take_if(|_| self.takes_stated_size(root.slot, &ended, &left));
-            self.settle(root, left, &known, &[], out);
-        }
-    }
-
     /// Adds a claim with its id and creation time, and a complete replica on the only member.
     pub(super) fn import_claim(&mut self, cid: &Cid, claim: Claim, size_bytes: Option<u64>) {
         let mut claims = self.open(cid).map(|(_, claims)| claims).unwrap_or_default();
@@ -592,6 +544,7 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
     }
 }
 
+mod ending;
 mod judge;
 mod ledger;
 pub(crate) mod search;

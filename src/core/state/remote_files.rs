@@ -25,7 +25,7 @@ use crate::remote::objects::Marker;
 use crate::remote::op::FilesStep;
 use crate::remote::{Remote, marks};
 
-/// The row with the revision that [`TableId::FILES`] had at the last restore.
+/// The row with the revision that [`TableId::FILES`] had at the last restore or recovery.
 const RESTORED: &str = "restored";
 
 /// A namespace of mutable files in a backup.
@@ -72,7 +72,7 @@ fn unplaced(
 }
 
 impl ClusterState {
-    fn current_marker(&self, namespace: &str) -> Option<Marker> {
+    pub(super) fn current_marker(&self, namespace: &str) -> Option<Marker> {
         let current = read_namespace(self.records(), namespace).ok()?;
         let (revision, root) = (current.revision(), current.root()?.clone());
         Some(Marker { namespace: namespace.to_owned(), epoch: self.epoch, revision, root })

@@ -11,14 +11,11 @@ use crate::claim::{Claim, Key, Owner, Source, UserId};
 use crate::cluster::delta::Change;
 use crate::command::{Author, ClientOp, Refusal};
 use crate::files;
-use crate::id::Audience;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::pin::{Pin, PinSpec, SharedPin, direct};
-use crate::private::Privacy;
 use crate::records::TableId;
-use crate::table::{Edit, SetHash};
 use crate::task::TaskRefusal;
 use crate::task::spec::TaskSpec;
 
@@ -54,26 +51,6 @@ impl ClusterState {
             Visibility::All | Visibility::Shared => (Some(self.pins.after(after)), None),
         };
         all.into_iter().flatten().chain(own.into_iter().flatten())
-    }
-
-    /// The root under which an owner would keep a public CID privately; `None` while there is no private content.
-    pub(super) fn private_root(&self, cid: &Cid, owner: Owner) -> Option<Cid> {
-        if Privacy(self.records()).is_unused() || cid.is_private() {
-            return None;
-        }
-        let audience = match owner.user() {
-            Some(user) => Accounts(self.records()).user(user)?.audience(),
-            None => Audience::CLUSTER,
-        };
-        Some(cid.for_audience(Some(audience)))
-    }
-
-    /// If a public pin has ended and its owner keeps the CID privately: a change of that pin that changes nothing, for
-    /// [`made_private`](crate::private::made_private). The private pins of others must stay unnoticed.
-    pub(super) fn private_successor(&self, cid: &Cid, owner: Owner) -> Option<Change> {
-        let key = self.private_root(cid, owner)?;
-        let pin = self.pins.get(&key)?;
-        Some(Change::Pin(Edit { key, old: SetHash::of(Some(pin)), new: Some(pin.clone()) }))
     }
 
     /// The current root of a user's mutable files.

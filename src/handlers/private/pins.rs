@@ -8,6 +8,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Audience, Cid};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 
 use crate::private::{check_claimable, copy, is_stored, locate, own_audience, register, writing};
@@ -108,6 +109,12 @@ pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> R
             Some(false) if pin.cid == public && pin.origin.is_some() => private,
             _ => return,
         };
+        if let Some(known) = state.pins().get(&other).map(|it| it.read().spec)
+            && direct::is_direct(&known.metadata) == pin.direct
+            && pin.size_bytes.is_none()
+        {
+            (pin.size_bytes, pin.kind) = (known.size_bytes, known.kind);
+        }
         let is_same = |it: &Claim| {
             it.source == pin.source
                 && (it.name == pin.name || it.source.is_one_per_root())

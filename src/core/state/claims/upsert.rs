@@ -132,25 +132,13 @@ impl ClusterState {
         self.mark_replaced(&old.cid, &claim, &new.cid, out);
     }
 
-    /// Ends an owner's claims. If the owner's private pin has yet to copy the content, one of them counts as replaced.
-    pub(in crate::state) fn release_own(
+    pub(super) fn mark_replaced(
         &mut self,
-        cid: &Cid,
-        owner: Owner,
-        meant: impl Fn(&Claim) -> bool,
+        root: &Cid,
+        old: &Claim,
+        new: &Cid,
         out: &mut Vec<Change>,
     ) {
-        let private = self.private_root(cid, owner).filter(|root| self.lacks_replicas(root, 1));
-        let kept = private.and_then(|private| {
-            let is_own = |it: &Claim| it.owner == owner && it.source != Source::Replaced;
-            let claim = self.claims(cid).into_iter().find(|it| is_own(it) && meant(it))?;
-            self.mark_replaced(cid, &claim, &private, out);
-            Some(claim.id)
-        });
-        self.end_claims(cid, |claim| meant(claim) && Some(claim.id) != kept, out);
-    }
-
-    fn mark_replaced(&mut self, root: &Cid, old: &Claim, new: &Cid, out: &mut Vec<Change>) {
         let name = format!("{REPLACED_PREFIX}{}", old.id.0);
         let latest_ms = self.clock_ms.saturating_add(REPLACED_TTL_MS);
         // After a change of privacy, these may be the only blocks of content that the owner still wants.
@@ -168,7 +156,7 @@ impl ClusterState {
     }
 
     /// Whether a root is pinned, and has fewer replicas than both its minimum and `enough`.
-    fn lacks_replicas(&self, root: &Cid, enough: u16) -> bool {
+    pub(super) fn lacks_replicas(&self, root: &Cid, enough: u16) -> bool {
         let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
         self.pins.get(root).map(SharedPin::read).is_some_and(|pin| {
             pin.pinned_on().filter(is_present).count() < enough.min(pin.spec.replicas_min).into()
