@@ -26,7 +26,7 @@ use ipfs_kit_store::disk::DiskError;
 
 use crate::completeness::first_missing;
 use crate::content::{blocks_of, read_failure};
-use crate::private::access;
+use crate::private::{access, may_read};
 use crate::refusals::{busy, stopping};
 use crate::{Caller, Context, failure};
 
@@ -109,7 +109,7 @@ impl Handles<ops::StoreLs, Caller> for Context {
         };
         let mut items: Vec<BlockInfo> = page.into_iter().map(describe).collect();
         let next = items.get(PAGE_BLOCKS - 1).map(|last| last.cid.clone());
-        items.retain(|block| !block.cid.is_private());
+        items.retain(|block| block.cid.audience().is_none_or(|it| may_read(self, caller, it)));
         Ok(BlockPage { items, next })
     }
 }
