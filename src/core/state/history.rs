@@ -14,7 +14,7 @@ use crate::claim::Owner;
 use crate::command::{Outcome, Refusal};
 use crate::files::{SET_ASIDE, read_namespace};
 use crate::id::{Cid, ClusterId, NodeId};
-use crate::level::Level;
+use crate::level::{Feature, Level};
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{Pin, SharedPin};
 use crate::private::{Privacy, remove_share};
@@ -84,6 +84,7 @@ impl ClusterState {
             let epoch = name.split(SET_ASIDE).nth(1).and_then(|it| it.parse::<u64>().ok());
             epoch.is_none_or(|it| it > self.epoch) || self.pins.get(root).is_none()
         });
+        self.note_restored_files();
         self.begin_history(now_ms.max(self.epoch + 1));
         latest.retain(|key, root| {
             !read_namespace(self.records(), key).is_ok_and(|it| it.root() == Some(root))
@@ -121,6 +122,9 @@ impl ClusterState {
         if !self.members.contains_key(&master) {
             return Err(Refusal::UnknownNode { node: master });
         }
+        if self.level().has(Feature::RemoteFiles) {
+            self.note_restored_files();
+        }
         self.begin_history(now_ms.max(self.epoch + 1));
         let members: Vec<Member> = self.members.values().cloned().collect();
         for mut member in members {
@@ -156,6 +160,7 @@ impl ClusterState {
     ) -> Result<(NodeId, LeftBehind), Refusal> {
         super::check_spec(first)?;
         let left_behind = self.left_behind();
+        self.note_restored_files();
         self.begin_history(epoch);
         self.cluster = Some(cluster);
         // Its only member runs this binary. Time stays the backup's: the leader judges the difference like any other.
@@ -194,7 +199,6 @@ impl ClusterState {
             let _ = self.write_records(TableId::PRIVATE, &[remove_share(id)], &mut Vec::new());
         }
         self.remotes.doubt();
-        self.note_restored_files();
         self.tasks.begin_history(self.moment(), epoch);
     }
 

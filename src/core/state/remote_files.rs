@@ -277,10 +277,11 @@ impl ClusterState {
         self.remove_namespace(Owner::Node(node), out)
     }
 
-    /// Remembers which namespaces are still as the backup had them.
+    /// Remembers which namespaces are still as the backup had them. If an earlier restore has not been reconciled,
+    /// what was written since then still counts as changed.
     pub(super) fn note_restored_files(&mut self) {
         let write = row(RESTORED.to_owned(), Some(&self.records().head(TableId::FILES).revision));
-        if !self.remotes.is_empty() {
+        if !self.remotes.is_empty() && self.remotes.all().all(|it| !it.needs_reconcile()) {
             // Full tables must not prevent a restore. Without the row, newer roots come back as pins.
             let _ = self.write_records(TableId::REMOTE_FILES, &write, &mut Vec::new());
         }

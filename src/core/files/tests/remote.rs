@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::fixture::spec;
-use crate::id::{Audience, ClusterId};
+use crate::id::{Audience, ClusterId, NodeId};
 use crate::member::Role;
 use crate::remote::catalog::{CatalogStep, StoredCopy};
 use crate::remote::objects::Marker;
@@ -95,6 +95,17 @@ fn a_restored_namespace_gets_its_newest_copy_unless_it_has_changed() {
 }
 
 #[test]
+fn a_second_recovery_keeps_what_was_written_since_the_first() {
+    let marker = Marker { namespace: key(OWNER), epoch: 1, revision: 9, root: cid(9) };
+    let mut world = covered();
+    world.state.go_on_with(NodeId::FIRST, 0).unwrap();
+    assert!(world.state.may_adopt_files(&marker));
+    write(&mut world, 2);
+    world.state.go_on_with(NodeId::FIRST, 0).unwrap();
+    assert!(!world.state.may_adopt_files(&marker));
+}
+
+#[test]
 fn an_older_public_copy_does_not_replace_private_files() {
     let marker = |revision, audience| Marker {
         namespace: key(OWNER),
@@ -105,6 +116,7 @@ fn an_older_public_copy_does_not_replace_private_files() {
     let (mut world, private) = (covered(), Some(Audience::CLUSTER));
     world.state.restore(ClusterId([8; 16]), 2, &spec(9, Role::Master), 0).unwrap();
     run(&mut world, RemoteOp::Files(remote().prefix, FilesStep::Adopt(marker(5, private))));
+    run(&mut world, RemoteOp::Step(remote().prefix, CatalogStep::Reconcile));
     world.state.restore(ClusterId([9; 16]), 3, &spec(9, Role::Master), 0).unwrap();
     let markers = [marker(4, None), marker(4, private), marker(6, None)];
     assert_eq!(markers.map(|it| world.state.may_adopt_files(&it)), [false, true, true]);
