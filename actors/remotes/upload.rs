@@ -19,8 +19,8 @@ use tokio::time::Instant;
 
 use crate::Remotes;
 use crate::catalogs::{
-    POLL, Stopped, applied_index, commit_step, current_catalogs, encryption_of, has_private,
-    mark_packs, on_bulk_lane, read_back, read_catalog, remote_client,
+    POLL, Stopped, applied_index, commit_step, current_catalogs, encryption_of, mark_packs,
+    on_bulk_lane, read_back, read_catalog, remote_client,
 };
 use crate::copies::{copy_of, store_copies, verify_replacements};
 use crate::integrity::probe_packs;
@@ -125,22 +125,24 @@ async fn upload(
                 store_copies(service, remote, copies.collect()).await?
             }
         }
-        repack_unpinned(&service.ctx, remote, new_packs).await?;
+        repack_made_private(&service.ctx, remote, new_packs).await?;
     }
     Ok(())
 }
 
-/// A pin that has ended during its upload may have been made private, and the state does not know its packs.
-async fn repack_unpinned(
+/// The state does not know the packs of a pin that was made private during its upload.
+async fn repack_made_private(
     ctx: &Context,
     remote: &Remote,
     mut pins: Vec<(Cid, Vec<PackId>)>,
 ) -> Result<(), Stopped> {
-    if !has_private(ctx) {
-        return Ok(());
-    }
-    let state = &ctx.consensus().state;
-    state.read(|state| pins.retain(|(root, _)| !state.pins().contains_key(root)));
+    let audiences = ctx.privacy(|privacy| Vec::from_iter(privacy.audiences()));
+    ctx.consensus().state.read(|state| {
+        let is_pinned = |root: &Cid| state.pins().contains_key(root);
+        pins.retain(|(root, _)| {
+            !is_pinned(root) && audiences.iter().any(|it| is_pinned(&root.for_audience(Some(*it))))
+        });
+    });
     let packs = Vec::from_iter(BTreeSet::from_iter(pins.into_iter().flat_map(|(_, packs)| packs)));
     mark_packs(ctx, remote, &packs, PackState::Sparse).await
 }

@@ -150,7 +150,6 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
         roots.extend(unassigned.map(|(it, is_direct)| scope(&it.cid, is_direct)));
         for (root, pin) in view.pins() {
             if let Some(pin) = root.is_private().then(|| pin.read())
-                && pin.spec.replicas_max > 0
                 && pin.pinned_on().next().is_none()
             {
                 new.push(scope(root, direct::is_direct(&pin.spec.metadata)));

@@ -134,6 +134,8 @@ pub(super) struct Wanted {
     pub(super) class: SizeClass,
     /// Whether its blocks can be had in the cluster or on a remote.
     pub(super) is_ready: bool,
+    /// Whether they can be had only on a remote, like those of an adopted root.
+    pub(super) needs_packs: bool,
     /// Whether it has replicas or another copy that a checked copy would replace.
     pub(super) awaits_check: bool,
 }
@@ -228,9 +230,11 @@ impl Catalog {
             && !self.used.contains_key(&pack)
     }
 
-    /// Whether a pin may lack blocks that only superseded packs have. It reads all packs.
+    /// Whether a pin may lack blocks that only superseded packs have. It reads all packs and pending pins.
     pub fn may_need_superseded(&self) -> bool {
-        self.needs_reconcile && !self.pending.is_empty() || self.damaged_packs() > 0
+        let needs_packs = |root| self.wanted.get(root).is_some_and(|it| it.needs_packs);
+        self.pending.iter().any(|root| self.needs_reconcile || needs_packs(root))
+            || self.damaged_packs() > 0
     }
 
     /// The handle of a root that the remote may list.
@@ -372,7 +376,7 @@ impl Catalog {
         let (wanted, copy) = (self.wanted.get(root).copied(), self.copies.get(root));
         set_member(&mut self.pending, root, wanted.is_some() && copy.is_none());
         let is_obsolete = wanted.is_none() && copy.is_none() && self.registered.contains_key(root);
-        if let Some(Wanted { class, is_ready, awaits_check }) = wanted {
+        if let Some(Wanted { class, is_ready, awaits_check, .. }) = wanted {
             let is_outdated = |copy| self.has_pack_in(copy, |state| state != PackState::Stored);
             let is_due =
                 copy.map_or(is_ready, |it| is_outdated(it) || self.extended.contains_key(root));

@@ -25,6 +25,8 @@ pub struct PinFacts<'a> {
     pub size_bytes: Option<u64>,
     /// Whether it has a complete replica, or is archived.
     pub has_source: bool,
+    /// Whether a member has had a complete replica.
+    pub has_replica: bool,
     /// Whether it wants replicas and has its minimum, so that it can do without a remote.
     pub is_replicated: bool,
     /// Whether it has replicas that a checked copy would replace.
@@ -280,7 +282,8 @@ impl Catalogs {
                     (false, true) => SizeClass::Small,
                     (false, false) => SizeClass::Large,
                 };
-                Wanted { class, is_ready: pin.has_source || pin.is_files, awaits_check }
+                let is_ready = pin.has_source || pin.is_files;
+                Wanted { class, is_ready, needs_packs: is_ready && !pin.has_replica, awaits_check }
             });
             catalog.want(root, wanted);
         }

@@ -500,6 +500,21 @@ fn a_root_that_is_adopted_from_a_bucket_is_due_although_an_older_claim_has_no_re
 }
 
 #[test]
+fn superseded_packs_may_be_needed_only_by_pins_that_no_member_has() {
+    let mut world = world();
+    upload(&mut world, 1);
+    mark(&mut world, 1, PackState::Sparse);
+    pin(&mut world, 1);
+    claim(&mut world, 2, "nobody has it", &[(marks::REMOTE_KEY, "a")]);
+    assert!(catalog(&world).is_superseded(PackId(1)) && !catalog(&world).may_need_superseded());
+    let archived = [(marks::REMOTE_KEY, "a"), (marks::ARCHIVE_KEY, marks::DEFAULT_REPLICAS)];
+    claim(&mut world, 3, crate::claim::RECOVERED, &archived);
+    assert!(catalog(&world).may_need_superseded());
+    store(&mut world, 3, 1, 10);
+    assert!(!catalog(&world).is_superseded(PackId(1)) && !catalog(&world).may_need_superseded());
+}
+
+#[test]
 fn a_root_is_recorded_again_only_when_it_is_wanted_for_longer() {
     let mut world = world();
     upload(&mut world, 1);

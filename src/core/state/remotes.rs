@@ -50,6 +50,7 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
         has_source: *replicas_max == 0
             || pin.pinned_on().next().is_some()
             || has_claim(|it| it.source == Source::Recovered && it.remotes().next().is_some()),
+        has_replica: pin.pinned_on().next().is_some(),
         is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
         awaits_check: (*replicas_max == 0 && pin.pinned_on().next().is_some())
             || has_claim(is_archiving),

@@ -80,9 +80,10 @@ impl ClusterState {
         if Privacy(self.records()).is_unused() || cid.is_private() {
             return None;
         }
-        let audience = match owner.user() {
-            Some(user) => Accounts(self.records()).user(user)?.audience(),
-            None => Audience::CLUSTER,
+        let audience = match owner {
+            Owner::User(user) => Accounts(self.records()).user(user)?.audience(),
+            Owner::Cluster => Audience::CLUSTER,
+            _ => return None,
         };
         Some(cid.for_audience(Some(audience))).filter(|root| self.pins.contains_key(root))
     }

@@ -194,6 +194,10 @@ impl ClusterState {
             return Err(Refusal::NotPinned { cid: cid.clone() });
         }
         let meant = claims.iter().filter(|claim| is_meant(claim, owner, which)).count();
+        // Only a change of privacy leaves a replaced claim without an expiry.
+        let is_source = |it: &&Claim| {
+            it.owner == owner && it.source == Source::Replaced && it.expires_ms.is_none()
+        };
         match which {
             Which::Matching(Filter { source: Some(_), .. }) if meant == 0 => {
                 Err(Refusal::NotPinned { cid: cid.clone() })
@@ -210,6 +214,14 @@ impl ClusterState {
                 let own = claims.into_iter().filter(|claim| claim.owner == owner);
                 let names = own.take(limits::CLAIMS_SHOWN_MAX).map(|claim| claim.name).collect();
                 Err(Refusal::SeveralClaims { cid: cid.clone(), names })
+            }
+            Which::Only if let Some(source) = claims.iter().find(is_source) => {
+                let reason = format!(
+                    "{} is being copied to change its privacy; to give that up, remove all its claims or the one named {}",
+                    cid.public(),
+                    source.name
+                );
+                Err(Refusal::Config { reason })
             }
             _ => {
                 let mut meant = claims.iter().filter(|claim| is_meant(claim, owner, which));

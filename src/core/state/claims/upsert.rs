@@ -37,9 +37,8 @@ impl ClusterState {
     pub fn dropped_by(&self, owner: Owner, upsert: &Upsert) -> Vec<String> {
         let PlacedClaim { placed: Placed { spec, .. }, constraint } = &upsert.claim;
         let key = self.key(owner, upsert.source, &spec.name);
-        let changes_privacy =
-            |old: &&Predecessor| old.cid != spec.cid && old.cid.public() == spec.cid.public();
-        let replaced = upsert.replaces.as_deref().filter(changes_privacy);
+        let replaced =
+            upsert.replaces.as_deref().filter(|old| changes_privacy(&old.cid, &spec.cid));
         let replaced = replaced.and_then(|old| self.predecessor(owner, old));
         self.with_claims(&spec.cid, |claims| {
             let old = claims.iter().filter(|claim| key.supersedes(claim)).chain(&replaced);
@@ -142,7 +141,7 @@ impl ClusterState {
         let name = format!("{REPLACED_PREFIX}{}", old.id.0);
         let latest_ms = self.clock_ms.saturating_add(REPLACED_TTL_MS);
         // After a change of privacy, these may be the only blocks of content that the owner still wants.
-        let expires_ms = (root.public() != new.public())
+        let expires_ms = (!changes_privacy(root, new))
             .then(|| old.expires_ms.map_or(latest_ms, |it| it.min(latest_ms)));
         self.emit_claim("added", root, old.owner, &name);
         self.emit_claim("removed", root, old.owner, &old.name);
@@ -167,12 +166,24 @@ impl ClusterState {
     pub(in crate::state) fn release_replaced(&mut self, mut next: usize, out: &mut Vec<Change>) {
         while let Some(change) = out.get(next).filter(|_| !self.claims.replaced.is_empty()) {
             next += 1;
-            let Change::Pin(edit) = change else { continue };
-            if self.claims.replaced.contains_key(&edit.key)
-                && !self.lacks_replicas(&edit.key, u16::MAX)
-            {
-                for (root, id) in self.claims.replaced.remove(&edit.key).unwrap_or_default() {
-                    self.end_claims(&root, |claim| is_replaced(claim, id), out);
+            let successors = match change {
+                Change::Pin(edit) if self.claims.replaced.contains_key(&edit.key) => {
+                    vec![edit.key.clone()]
+                }
+                // A holder may have returned, and these claims do not expire.
+                Change::Member(_) => {
+                    let waiting = self.claims.replaced.iter();
+                    let changed = waiting
+                        .filter(|(new, old)| old.iter().any(|it| changes_privacy(&it.0, new)));
+                    changed.map(|(new, _)| new.clone()).collect()
+                }
+                _ => continue,
+            };
+            for new in successors {
+                if !self.lacks_replicas(&new, u16::MAX) {
+                    for (root, id) in self.claims.replaced.remove(&new).unwrap_or_default() {
+                        self.end_claims(&root, |claim| is_replaced(claim, id), out);
+                    }
                 }
             }
         }
@@ -268,6 +279,10 @@ impl ClusterState {
         }
         self.claims.count(owner, spec.size_bytes);
     }
+}
+
+fn changes_privacy(old: &Cid, new: &Cid) -> bool {
+    old != new && old.public() == new.public()
 }
 
 fn is_replaced(claim: &Claim, id: ClaimId) -> bool {

@@ -5,10 +5,11 @@ use proptest::prelude::*;
 use super::*;
 use crate::claim::{Filter, Which};
 use crate::command::Op;
-use crate::fixture::{World, cid, pin_spec};
+use crate::fixture::{World, cid, pin_spec, spec};
 use crate::id::Audience;
 use crate::level::Level;
-use crate::pin::{ReplicaState, direct};
+use crate::member::{Liveness, Role};
+use crate::pin::{ReplicaReport, ReplicaState, direct};
 use crate::private::put_audience;
 use crate::records::TableId;
 use crate::setting::Setting;
@@ -94,24 +95,28 @@ fn replaced_roots_stay_until_the_last_successor_has_its_replicas() {
     }
 }
 
+/// Root 1 has a public replica. Returns the request for its private pin.
+fn before_a_private_pin() -> (World, Upsert) {
+    let (mut world, mut private) = (world(), upsert(1, Source::Native, "site"));
+    let writes = vec![put_audience(Audience::CLUSTER)];
+    world.run(Op::WriteRecords { table: TableId::PRIVATE, writes });
+    run(&mut world, private.clone());
+    world.report(1, 2, ReplicaState::Pinned);
+    private.claim.placed.spec.cid = cid(1).for_audience(Some(Audience::CLUSTER));
+    (world, private)
+}
+
+fn release(world: &mut World, cid: &Cid, owner: Owner, which: Which) -> bool {
+    world.run(Op::Release { cid: cid.clone(), owner, which }).index().is_some()
+}
+
 #[test]
 fn a_public_claim_stays_until_its_private_pin_has_copied_the_content() {
-    let root = cid(1).for_audience(Some(Audience::CLUSTER));
-    let mut private = upsert(1, Source::Native, "site");
-    private.claim.placed.spec.cid = root.clone();
-    let release = |cid: &Cid| Op::Release { cid: cid.clone(), owner: OWNER, which: Which::Only };
     for is_replaced in [true, false] {
-        let mut world = world();
-        let writes = vec![put_audience(Audience::CLUSTER)];
-        world.run(Op::WriteRecords { table: TableId::PRIVATE, writes });
-        run(&mut world, upsert(1, Source::Native, "site"));
-        world.report(1, 2, ReplicaState::Pinned);
-        if is_replaced {
-            assert!(run(&mut world, replacing(1, private.clone())));
-        } else {
-            assert!(run(&mut world, private.clone()));
-            world.run(release(&cid(1)));
-        }
+        let (mut world, private) = before_a_private_pin();
+        let root = private.claim.placed.spec.cid.clone();
+        assert!(run(&mut world, if is_replaced { replacing(1, private) } else { private }));
+        assert_eq!(release(&mut world, &cid(1), OWNER, Which::Only), !is_replaced);
         world.state = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
         world.state.clock_ms += 2 * REPLACED_TTL_MS;
         world.run(Op::Expire);
@@ -120,10 +125,35 @@ fn a_public_claim_stays_until_its_private_pin_has_copied_the_content() {
 
         for removed in [&root, &cid(1)] {
             let mut world = world.clone();
-            world.run(release(removed));
+            assert!(release(&mut world, removed, OWNER, Which::All));
             assert_eq!(sources(&world, 1), []);
         }
     }
+}
+
+#[test]
+fn a_replaced_public_claim_ends_when_the_holder_of_the_private_pin_returns() {
+    let (mut world, private) = before_a_private_pin();
+    let (root, node) = (private.claim.placed.spec.cid.clone(), NodeId(2));
+    run(&mut world, private);
+    let granted = world.state.pins()[&root].read().replicas[&node].granted;
+    let items = vec![ReplicaReport { cid: root, granted, state: ReplicaState::Pinned }];
+    world.run(Op::Report { node, items });
+    world.set_liveness(2, Liveness::Lost);
+    assert!(release(&mut world, &cid(1), OWNER, Which::Only));
+    assert_eq!(sources(&world, 1), [Source::Replaced]);
+    world.set_liveness(2, Liveness::Alive);
+    assert_eq!(sources(&world, 1), []);
+}
+
+#[test]
+fn a_private_pin_of_the_cluster_keeps_no_claim_of_a_leecher() {
+    let (mut world, private) = before_a_private_pin();
+    let leecher = Owner::Node(world.join(spec(7, Role::Leecher)));
+    run(&mut world, private);
+    world.run(Op::Upsert(leecher, vec![upsert(1, Source::Native, "own")]));
+    assert!(release(&mut world, &cid(1), leecher, Which::Only));
+    assert_eq!(sources(&world, 1), [Source::Native]);
 }
 
 #[test]
