@@ -1,4 +1,4 @@
-//! The one loop that fetches a DAG into the store. It walks over what is here, and asks a [`Source`] for the rest.
+//! The one loop that fetches a DAG into the store. It walks over what is here, and asks a `Source` for the rest.
 
 use std::collections::BTreeMap;
 

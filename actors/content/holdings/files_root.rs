@@ -28,8 +28,8 @@ pub struct FilesRoot {
 }
 
 impl FilesRoot {
-    /// 0 for an earlier root without a user. Otherwise the user's number is subtracted from [`WITH_THE_FILES`], and
-    /// for an earlier root [`USERS_MAX`] too.
+    /// 0 for an earlier root without a user. Otherwise the user's number is subtracted from `WITH_THE_FILES`, and
+    /// for an earlier root `USERS_MAX` too.
     pub fn to_expiry(self) -> u64 {
         match (self.user.map(|it| it.0).filter(|it| *it < USERS_MAX), self.is_current) {
             (None, false) => 0,

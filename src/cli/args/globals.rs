@@ -27,6 +27,7 @@ pub struct Globals {
     /// Address of the node's API: https://HOST[:PORT], host:port or unix:PATH [env: IPFS_KIT_API, for commands that talk to a node]
     /// [default: api.sock in the data directory, or the address in api.addr there]
     #[arg(long, global = true, value_name = "ADDRESS")]
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the comment is help text")]
     pub api: Option<String>,
     /// Saved cluster to talk to, or local [env: IPFS_KIT_CONTEXT] [default: the one that `context use` selected]
     #[arg(long, global = true, value_name = "NAME")]

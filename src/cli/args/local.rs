@@ -37,6 +37,7 @@ pub enum ContextCommand {
         name: String,
         /// API addresses of members, such as https://m1.example.org:4702, in order of preference
         #[arg(required = true, num_args = 1..=16, value_name = "ENDPOINT")]
+        #[expect(rustdoc::bare_urls, reason = "the comment is help text")]
         endpoints: Vec<Endpoint>,
     },
     /// Select the context that commands use
