@@ -1,13 +1,16 @@
 //! What keeps blocks that no pin keeps yet: imports under way, and leases of what was imported.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::id;
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{BlockStore, Key, Lease, LeaseError, LeaseId};
+use tokio::time::Instant;
+
+use crate::shared::Shared;
 
 /// What the lease of an import says before its root.
 const IMPORT_LEASE: &str = "import ";
@@ -34,25 +37,31 @@ pub enum LeaseVerdict {
     Needed,
 }
 
-/// Counts the imports under way.
+/// When each import under way began, in that order.
 #[derive(Clone, Default)]
-pub struct Flights(Arc<AtomicUsize>);
+pub struct Flights(Shared<BTreeMap<u64, Instant>>);
 
 /// An import under way. Its blocks are below no root yet, so it must last until its root is guarded or leased.
 pub struct Flight {
     flights: Flights,
+    number: u64,
     blocks: BlockStore,
 }
 
 impl Flights {
     /// An import through an upload handle begins; it ends when the flight is dropped.
     pub fn begin(&self, blocks: BlockStore) -> Flight {
-        self.0.fetch_add(1, Ordering::SeqCst);
-        Flight { flights: self.clone(), blocks }
+        let number = self.0.write(|all| {
+            let number = all.last_key_value().map_or(0, |(last, _)| last + 1);
+            all.insert(number, Instant::now());
+            number
+        });
+        Flight { flights: self.clone(), number, blocks }
     }
 
-    pub(super) fn is_importing(&self) -> bool {
-        self.0.load(Ordering::SeqCst) > 0
+    /// When the oldest one began.
+    pub(super) fn since(&self) -> Option<Instant> {
+        self.0.read(|all| all.values().next().copied())
     }
 }
 
@@ -66,7 +75,7 @@ impl Flight {
 
 impl Drop for Flight {
     fn drop(&mut self) {
-        self.flights.0.fetch_sub(1, Ordering::SeqCst);
+        self.flights.0.write(|all| all.remove(&self.number));
     }
 }
 

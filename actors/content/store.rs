@@ -12,14 +12,16 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::ops::CollectReport;
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::replicas::pin_tracker::Held;
-use ipfs_kit_store::blocks::{BlockStore, LeaseId};
+use ipfs_kit_store::blocks::{BlockStore, Lease, LeaseId};
 use ipfs_kit_store::raft_log::RaftLog;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::content::guard::Guards;
 use crate::content::holdings::{Holdings, is_in_view};
-use crate::content::leases::{Flights, LeaseJudge, LeaseVerdict, leased_import, leased_pin};
+use crate::content::leases::{
+    Flights, LeaseJudge, LeaseVerdict, is_unpinned, leased_import, leased_pin,
+};
 use crate::planted::PlantedBugs;
 use crate::ports::{Executor, WorkLane, work};
 use crate::service::backoff;
@@ -101,8 +103,8 @@ pub struct StoreActor {
     reviewing: bool,
     /// The last retained root that was reviewed.
     reviewed_to: Option<ipfs_kit_core::id::Cid>,
-    /// Leases whose roots are no pins, and since when.
-    absent: Rc<RefCell<BTreeMap<LeaseId, Instant>>>,
+    /// Leases whose roots are no pins.
+    absent: Rc<RefCell<BTreeMap<LeaseId, Absence>>>,
     /// Why the disk took no blocks at the last look.
     trouble: Option<String>,
     /// Blocks that were known to be damaged at the last look.
@@ -178,18 +180,36 @@ pub(crate) fn is_gone(blocks: &BlockStore, root: &Cid) -> bool {
         && blocks.dir_failure().is_none()
 }
 
-/// Whether a lease has done its duty. That there is no pin is believed only after a while: a command
-/// whose outcome nobody knows may be committed late.
-fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId, Instant>) -> bool {
+/// A lease's root is no pin.
+struct Absence {
+    noticed: Instant,
+    /// Since when no import could still pin it.
+    since: Instant,
+}
+
+/// Whether a lease has done its duty, given when the oldest import under way began. That there is no pin is believed
+/// only after a while: a command whose outcome nobody knows may be committed late.
+fn is_over(
+    verdict: LeaseVerdict,
+    lease: &Lease,
+    importing_since: Option<Instant>,
+    absent: &mut BTreeMap<LeaseId, Absence>,
+) -> bool {
     let over = match verdict {
         LeaseVerdict::Done => true,
         LeaseVerdict::NoPin => {
-            absent.entry(lease).or_insert_with(Instant::now).elapsed() >= ABSENT_FOR
+            let now = Instant::now();
+            let absence = absent.entry(lease.id).or_insert(Absence { noticed: now, since: now });
+            // Its own import may have yet to pin it. A later one has its own lease, but may link to what is unpinned.
+            if importing_since.is_some_and(|it| it <= absence.noticed || is_unpinned(lease)) {
+                absence.since = now;
+            }
+            now - absence.since >= ABSENT_FOR
         }
         LeaseVerdict::Needed | LeaseVerdict::BelowMinimum => false,
     };
     if over || verdict != LeaseVerdict::NoPin {
-        absent.remove(&lease);
+        absent.remove(&lease.id);
     }
     over
 }
@@ -266,23 +286,20 @@ impl StoreActor {
         if leases.is_empty() && retained.is_empty() {
             return;
         }
-        // Of what is being imported there may be no pin yet, for as long as that takes.
-        let importing = self.deps.flights.is_importing();
+        let importing_since = self.deps.flights.since();
         self.reviewing = true;
         let (deps, absent) = (self.deps.clone(), Rc::clone(&self.absent));
         ctx.task("review-leases", None, async move {
-            let leases: Vec<(LeaseId, Cid)> =
-                leases.iter().filter_map(|lease| Some((lease.id, leased_pin(lease)?))).collect();
+            let leases: Vec<(&Lease, Cid)> =
+                leases.iter().filter_map(|lease| Some((lease, leased_pin(lease)?))).collect();
             for leases in leases.chunks(JUDGED_AT_ONCE) {
                 let roots = leases.iter().map(|(_, root)| root.into()).collect();
-                let verdicts = judge(roots).await.into_iter().map(|verdict| match verdict {
-                    LeaseVerdict::NoPin if importing => LeaseVerdict::Needed,
-                    verdict => verdict,
-                });
-                let verdicts = verdicts.zip(leases);
+                let verdicts = judge(roots).await.into_iter().zip(leases);
                 let over: Vec<LeaseId> = verdicts
-                    .filter(|(verdict, (id, _))| is_over(*verdict, *id, &mut absent.borrow_mut()))
-                    .map(|(_, (id, _))| *id)
+                    .filter(|(verdict, (lease, _))| {
+                        is_over(*verdict, lease, importing_since, &mut absent.borrow_mut())
+                    })
+                    .map(|(_, (lease, _))| lease.id)
                     .collect();
                 let blocks = deps.blocks.clone();
                 let job = move || blocks.release_leases(&over);

@@ -6,6 +6,7 @@ use ipfs_kit_store::blocks::{BlockStoreOptions, VerifiedBlock};
 use ipfs_kit_store::disk::{Disk, SimDisk, create_dir_durable};
 
 use super::*;
+use crate::content::leases::{lease_import, lease_unpinned};
 
 #[test]
 fn a_disk_that_cannot_be_measured_reports_current_blocks_and_no_free_space() {
@@ -54,4 +55,26 @@ fn a_corrupt_root_is_not_gone() {
     disk.flip_bit(segment, offset as u64, 0).unwrap();
     assert!(blocks.get(root).is_err() && !is_gone(&blocks, &root));
     assert!(is_gone(&blocks, &sha2_256_cid(Version::V1, Codec::Raw, b"other")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_imports_extend_only_the_leases_of_unpinned_roots() {
+    let blocks = BlockStoreOptions::new([7; 16], matches);
+    let blocks = BlockStore::open(Arc::new(SimDisk::new(1)), "blocks", blocks).unwrap().0;
+    let (flights, root) = (Flights::default(), sha2_256_cid(Version::V1, Codec::Raw, b"block"));
+    let own = flights.begin(blocks.clone());
+    lease_import(&blocks, &root).unwrap();
+    lease_unpinned(&blocks, &root).unwrap();
+    let mut absent = BTreeMap::new();
+    let mut review = async || {
+        tokio::time::advance(ABSENT_FOR).await;
+        let is_over = |lease| is_over(LeaseVerdict::NoPin, lease, flights.since(), &mut absent);
+        Vec::from_iter(blocks.leases().iter().map(is_over))
+    };
+    assert_eq!([review().await, review().await], [[false, false]; 2]);
+    let later = flights.begin(blocks.clone());
+    drop(own);
+    assert_eq!(review().await, [true, false]);
+    drop(later);
+    assert!(review().await[1]);
 }
