@@ -1,12 +1,10 @@
-//! CacheActor: the cache's work that no reader waits for. It writes the disk tier, prefetches, and evicts what was made
-//! private; the blocks themselves are in [`Tiers`], where readers find them without it.
+//! CacheActor: the cache's work that no reader waits for. It writes the disk tier and prefetches; the blocks themselves
+//! are in [`Tiers`], where readers find them without it.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message};
-use ipfs_kit_content::cid::versions;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::figures::{LocalTier, Pattern};
 use ipfs_kit_core::cache::guess::{Effect, Folder, Guesser, Read};
@@ -15,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::content::ipfs::IpfsActor;
 use crate::content::ipfs::read::Blocks;
+use crate::content::tiers::revalidation::Revalidator;
 use crate::content::tiers::{Purpose, Tiers};
 use crate::deadlines;
 use crate::ports::{Executor, WorkLane, work};
@@ -30,16 +29,13 @@ const PAUSE_FACTOR: u32 = 3;
 /// While so many prefetches are under way, reads lead to no more.
 const PREFETCHES_MAX: usize = 4;
 
-/// How long a root that was made private is evicted again and again, since holders serve it until they collect.
-const EVICTED_FOR: Duration = Duration::from_secs(10 * 60);
-/// Of more such roots, the oldest are forgotten sooner.
-const EVICTED_MAX: usize = 1024;
-
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
 pub struct Deps {
     /// The blocks.
     pub tiers: Arc<Tiers>,
+    /// Is told of private content, also while every read is a hit.
+    pub revalidator: Revalidator,
     /// Finds those that are prefetched.
     pub ipfs: ActorRef<IpfsActor>,
     /// Runs the blocking parts.
@@ -56,9 +52,7 @@ pub struct CacheActor {
     is_writing: bool,
     /// Whether the last write failed, which the log has been told.
     is_failing: bool,
-    /// Public roots that were made private, and when.
-    made_private: VecDeque<(Instant, Cid)>,
-    is_evicting: bool,
+    is_pruning: bool,
 }
 
 /// A reader has opened a file that is not stored here.
@@ -76,14 +70,9 @@ pub struct Opened {
 #[rtype(result = "()")]
 pub struct WriteCache;
 
-/// Private pins have replaced the public ones of these roots.
-#[derive(Message, Debug, Clone)]
-#[rtype(result = "()")]
-pub struct MadePrivate(pub Vec<Cid>);
-
 #[derive(Message)]
 #[rtype(result = "()")]
-struct Evicted;
+struct Pruned;
 
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -100,31 +89,19 @@ impl CacheActor {
     /// A fresh actor over what survives.
     pub fn new(deps: Deps) -> Self {
         let guesser = Guesser::new(deps.prefetch_bytes);
-        let (is_writing, is_failing, is_evicting, made_private) = Default::default();
-        Self { deps, guesser, prefetches: 0, is_writing, is_failing, made_private, is_evicting }
+        let (is_writing, is_failing, is_pruning) = Default::default();
+        Self { deps, guesser, prefetches: 0, is_writing, is_failing, is_pruning }
     }
 
-    fn evict(&mut self, ctx: &mut Ctx<Self>) {
-        if self.made_private.is_empty() || std::mem::replace(&mut self.is_evicting, true) {
+    fn prune(&mut self, ctx: &mut Ctx<Self>) {
+        if !self.deps.tiers.needs_pruning() || std::mem::replace(&mut self.is_pruning, true) {
             return;
         }
         let Deps { tiers, executor, .. } = self.deps.clone();
-        let roots = self.made_private.iter().map(|(_, root)| root);
-        let is_cached = |root: &&Cid| versions(&root.to_cid()).any(|it| tiers.is_cached(&it));
-        let roots = Vec::from_iter(roots.filter(is_cached).cloned());
-        self.made_private.retain(|(since, _)| since.elapsed() < EVICTED_FOR);
-        self.made_private.drain(..self.made_private.len().saturating_sub(EVICTED_MAX));
-        ctx.task("evict", deadlines::DISK, async move {
-            let job = move || {
-                for root in roots {
-                    if let Err(reason) = tiers.evict(Some(&root), None) {
-                        tracing::warn!(%root, %reason, "content that is now private is still cached");
-                    }
-                }
-            };
+        ctx.task("prune", deadlines::DISK, async move {
             // The next review repeats it.
-            let _ = work(&*executor, WorkLane::Bulk, job).await;
-            Evicted
+            let _ = work(&*executor, WorkLane::Bulk, move || tiers.prune()).await;
+            Pruned
         });
     }
 
@@ -183,7 +160,8 @@ impl Actor for CacheActor {
             if tiers.unwritten_blocks() > 0 || tiers.held(LocalTier::Disk).blocks > 0 {
                 actor.write(ctx);
             }
-            actor.evict(ctx);
+            actor.deps.revalidator.note_privacy();
+            actor.prune(ctx);
         });
     }
 }
@@ -200,20 +178,11 @@ impl Handler<WriteCache> for CacheActor {
     }
 }
 
-impl Handler<MadePrivate> for CacheActor {
+impl Handler<Pruned> for CacheActor {
     type Result = ();
 
-    fn handle(&mut self, MadePrivate(roots): MadePrivate, ctx: &mut Ctx<Self>) {
-        self.made_private.extend(roots.into_iter().map(|root| (Instant::now(), root)));
-        self.evict(ctx);
-    }
-}
-
-impl Handler<Evicted> for CacheActor {
-    type Result = ();
-
-    fn handle(&mut self, _: Evicted, _: &mut Ctx<Self>) {
-        self.is_evicting = false;
+    fn handle(&mut self, _: Pruned, _: &mut Ctx<Self>) {
+        self.is_pruning = false;
     }
 }
 

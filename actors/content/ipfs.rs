@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 
 use crate::api::{AddEvent, ImportError, ImportSource};
 use crate::content::tiers::Tiers;
+use crate::content::tiers::revalidation::Revalidator;
 use crate::content::tiers::sources::Source;
 use crate::ports::{Executor, WorkLane, work};
 use crate::supervision::{Answer, Ctx, supervised};
@@ -34,6 +35,8 @@ pub struct Deps {
     pub executor: Arc<dyn Executor>,
     /// The cache of blocks that are not stored here.
     pub tiers: Arc<Tiers>,
+    /// Decides whether those that were cached long ago are served.
+    pub revalidator: Revalidator,
     /// Where such blocks are looked for, nearest first.
     pub sources: Rc<[Box<dyn Source>]>,
 }

@@ -25,19 +25,24 @@ use crate::shared::Shared;
 
 mod backlog;
 mod disk;
+mod freshness;
 pub mod memory;
 pub mod placing;
+pub mod revalidation;
 pub mod sources;
 mod under_way;
 
 use backlog::Backlog;
 use disk::DiskTier;
+use freshness::Freshness;
 use memory::MemoryTier;
 use under_way::UnderWay;
 
 /// The disk tier's folder in the node's.
 pub const FOLDER: &str = "cache";
 const READ_AHEAD_MIB: usize = 128;
+/// Blocks that may have left the cache before their freshness is forgotten.
+const UNPRUNED_MAX: u64 = 1024;
 
 /// What the cache may take; 0 switches a part off.
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +78,7 @@ pub struct Tiers {
     store: BlockStore,
     memory: Arc<MemoryTier>,
     disk: Arc<DiskTier>,
+    freshness: Arc<Freshness>,
     pub(crate) ahead: Shared<Ahead>,
     pub(crate) under_way: UnderWay,
     /// Permits for what readers request ahead beyond their least window.
@@ -86,18 +92,22 @@ pub struct Tiers {
 
 impl Tiers {
     /// Opens the cache beside a block store on the same disk. A disk tier that can't be opened is off for this run:
-    /// the node can do without. `wake_writer` is called when blocks begin to wait for the disk.
+    /// the node can do without. Blocks stay fresh for `max_age_ms`. `wake_writer` is called when blocks begin to wait
+    /// for the disk.
     pub fn open(
         disk: &Arc<dyn Disk>,
         store: BlockStore,
         bounds: Bounds,
+        max_age_ms: u64,
         wall_ms: u64,
         wake_writer: Box<dyn Fn() + Send + Sync>,
     ) -> Self {
         let memory = Arc::new(MemoryTier::new(bounds.memory_bytes));
+        let freshness = Arc::new(Freshness::new(max_age_ms));
         let disk_tier = |max_bytes| {
             let files = CachedFiles::new(Arc::clone(disk), FOLDER);
-            Arc::new(DiskTier::new(files, max_bytes, store.headroom_bytes(), Arc::clone(&memory)))
+            let (memory, freshness) = (Arc::clone(&memory), Arc::clone(&freshness));
+            Arc::new(DiskTier::new(files, max_bytes, store.headroom_bytes(), memory, freshness))
         };
         let mut disk = disk_tier(bounds.disk_bytes);
         if let Err(error) = disk.load(wall_ms) {
@@ -113,6 +123,7 @@ impl Tiers {
             store,
             memory,
             disk,
+            freshness,
             ahead,
             read_ahead_mib,
             under_way,
@@ -127,9 +138,30 @@ impl Tiers {
         self.began.0 + self.began.1.elapsed().as_millis() as u64
     }
 
-    /// Whether a local tier has a block.
+    /// Whether a local tier has a block, and serves it without asking anybody.
     pub fn is_cached(&self, cid: &ParsedCid) -> bool {
-        self.memory.has(&cid.into()) || self.disk.entry(&cid.into()).is_some()
+        self.is_held(&cid.into()) && self.is_fresh(&cid.into())
+    }
+
+    fn is_held(&self, cid: &Cid) -> bool {
+        self.memory.has(cid) || self.disk.entry(cid).is_some()
+    }
+
+    fn is_fresh(&self, cid: &Cid) -> bool {
+        // Most clusters have no private content, and need not read the clock.
+        !self.freshness.is_required() || self.freshness.is_fresh(self.now_ms(), cid)
+    }
+
+    /// Whether [`Tiers::prune`] is worth its time.
+    pub(crate) fn needs_pruning(&self) -> bool {
+        let held: u64 = LocalTier::ALL.into_iter().map(|tier| self.held(tier).blocks).sum();
+        self.freshness.count() > held + held / 4 + UNPRUNED_MAX
+    }
+
+    /// Forgets the freshness of blocks that have left. Blocks.
+    pub(crate) fn prune(&self) {
+        let is_ahead = |cid: &Cid| self.ahead.read(|ahead| ahead.peek(cid)).is_some();
+        self.freshness.prune(self.now_ms(), |cid| self.is_held(cid) || is_ahead(cid));
     }
 
     /// All of these blocks, if the memory tier has them all.
@@ -138,10 +170,9 @@ impl Tiers {
         cids: &[ParsedCid],
         purpose: &Purpose,
     ) -> Option<Vec<(ParsedCid, Bytes)>> {
+        let is_there = |cid: Cid| self.memory.has(&cid) && self.is_fresh(&cid);
         // Looked at first, since a search that begins anew would count the reads twice.
-        if !matches!(purpose, Purpose::Read(_))
-            || !cids.iter().all(|cid| self.memory.has(&cid.into()))
-        {
+        if !matches!(purpose, Purpose::Read(_)) || !cids.iter().all(|cid| is_there(cid.into())) {
             return None;
         }
         let now_ms = self.now_ms();
@@ -153,6 +184,9 @@ impl Tiers {
 
     /// A block from the memory tier, or one that was prefetched.
     fn in_memory(&self, cid: &Cid, purpose: &Purpose) -> Option<Bytes> {
+        if !self.is_fresh(cid) {
+            return None;
+        }
         if !matches!(purpose, Purpose::Read(_)) {
             return self.peek(cid);
         }
@@ -167,6 +201,12 @@ impl Tiers {
     fn peek(&self, cid: &Cid) -> Option<Bytes> {
         let kept = self.memory.peek(cid).map(|(bytes, _)| bytes);
         kept.or_else(|| self.ahead.read(|ahead| ahead.peek(cid)))
+    }
+
+    /// Makes blocks fresh that came from the cluster or, if `is_external`, from outside it.
+    pub(crate) fn fetched(&self, blocks: &[(ParsedCid, Bytes)], is_external: bool) {
+        let now_ms = self.now_ms();
+        blocks.iter().for_each(|(cid, _)| self.freshness.confirm(now_ms, cid.into(), is_external));
     }
 
     /// Counts and keeps verified blocks that a tier has given.
@@ -220,7 +260,7 @@ impl Tiers {
     /// Keeps a block that was just read: in memory now, on the disk soon.
     fn keep(&self, cid: Cid, bytes: Bytes) {
         let now_ms = self.now_ms();
-        let known = self.disk.entry(&cid).map(|entry| entry.heat.read(now_ms));
+        let known = self.disk.current(&cid).map(|entry| entry.heat.read(now_ms));
         if let Some(heat) = known {
             self.disk.ledger.write(|ledger| ledger.heat_up(&cid, heat));
         }

@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::cluster::sync::{Applied, AppliedEntry};
-use ipfs_kit_core::private::made_private;
 use ipfs_kit_core::proto::Gossip;
 
 use crate::cluster::rpc::OwnWord;
 use crate::cluster::state_sync::{AppliedAwaited, AppliedWaiting, Inbox};
 use crate::consensus::ConsensusHandle;
-use crate::content::cache::MadePrivate;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::node::refs::Refs;
 use crate::node::registry::Registrar;
@@ -50,15 +48,6 @@ pub(super) fn listeners(
             dynamic_role(moved);
         }
     };
-    let cache = refs.cache.clone();
-    let of_cache = move |moved: ViewMoved| {
-        let roots = moved.changes.as_deref().map(|it| made_private(it)).unwrap_or_default();
-        if !roots.is_empty()
-            && let Err(reason) = cache.tell(MadePrivate(roots))
-        {
-            tracing::warn!(%reason, "content that is now private may still be cached");
-        }
-    };
     let pin_news = pin_news.clone();
     vec![
         Arc::new(move |moved| pin_news.tell(&moved)),
@@ -66,7 +55,6 @@ pub(super) fn listeners(
         Arc::new(of_members),
         Arc::new(cluster_ctl),
         Arc::new(follow),
-        Arc::new(of_cache),
     ]
 }
 

@@ -59,7 +59,6 @@ pub(super) struct ClusterPart {
     pub consensus: consensus::Deps,
     pub cluster_ctl: cluster_ctl::Deps,
     pub follow: follow::Deps,
-    pub members: Members,
     pub registrar: Registrar,
     pub admissions: Admissions,
     /// The role that the node took on last, if it ever changed.
@@ -287,7 +286,7 @@ impl ClusterPart {
             right_of_way: right_of_way.clone(),
         };
         let cluster = Cluster {
-            members: members.clone(),
+            members,
             id: membership.cluster,
             node,
             view: view.clone(),
@@ -330,7 +329,6 @@ impl ClusterPart {
             consensus,
             cluster_ctl,
             follow,
-            members,
             registrar,
             admissions,
             taken: Shared::new(stores.taken),

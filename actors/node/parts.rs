@@ -8,8 +8,10 @@ use ipfs_kit_core::content::scrub::Progress;
 use ipfs_kit_core::id::{ClusterId, NodeId};
 use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::pin::network::Announce;
+use ipfs_kit_core::private::Privacy;
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::rebalance::driver::Progress as RebalanceProgress;
+use ipfs_kit_core::records::Records;
 use ipfs_kit_core::replicas::pin_tracker;
 use ipfs_kit_core::replicas::replication::Status as PlannerStatus;
 use ipfs_kit_core::role::probe::{Probe, Runs};
@@ -195,6 +197,24 @@ pub struct Cluster {
     pub runs: Runs,
     /// How long a session lives without an answer.
     pub lease: std::time::Duration,
+}
+
+impl Cluster {
+    /// Looks at the newest tables that this node has, without asking any other.
+    pub fn known_records<R>(&self, look: impl FnOnce(Records<'_>) -> R) -> R {
+        let (consensus, seen) = (&self.consensus, self.view.read(|view| view.index()));
+        // A master's view lags behind its state during a bulk, and the state of a new master behind its view.
+        let is_master = consensus.status.read(|status| status.running);
+        if is_master && consensus.state.read(|state| state.index()) >= seen {
+            return consensus.state.read(|state| look(state.records()));
+        }
+        self.view.read(|view| look(view.records()))
+    }
+
+    /// Whether anybody has ever stored private content.
+    pub fn has_private(&self) -> bool {
+        self.known_records(|records| Privacy(records).audiences().next().is_some())
+    }
 }
 
 impl Parts {

@@ -11,12 +11,14 @@ use crate::content::leases::Flights;
 use crate::content::leases::LeaseJudge;
 use crate::content::outside::remotes::RemoteReader;
 use crate::content::store::{self, StoreActor};
+use crate::content::tiers::revalidation::Revalidator;
 use crate::content::tiers::{Tiers, sources};
 use crate::index::shards::Shards;
 use crate::node::ended::{End, Ended};
 use crate::node::farewell::Farewell;
 use crate::node::listeners::on_damaged;
 use crate::node::member_part::ClusterPart;
+use crate::node::parts::Cluster;
 use crate::node::parts::Parts;
 use crate::node::refs::Refs;
 use crate::node::roles::{self, RoleDeps};
@@ -60,8 +62,6 @@ pub(super) fn wire(
     let flights = Flights::default();
     let bugs = PlantedBugs::default();
     let guards = stores.guards.clone();
-    let cache_deps = open_cache(settings, &world, &stores, &refs);
-    let tiers = Arc::clone(&cache_deps.tiers);
     let role = Shared::new(first_role(settings, &stores));
     let part = ClusterPart::new(
         settings,
@@ -73,6 +73,8 @@ pub(super) fn wire(
         &bugs,
     );
     let (cluster, part) = (part.cluster.clone(), settings.membership.as_ref().map(|_| part));
+    let cache_deps = open_cache(settings, &world, &stores, &refs, &cluster);
+    let (tiers, revalidator) = (Arc::clone(&cache_deps.tiers), cache_deps.revalidator.clone());
     let parts = Parts {
         cluster,
         role: role.clone(),
@@ -141,12 +143,13 @@ pub(super) fn wire(
         damaged: on_damaged(&refs),
         bugs,
     };
-    let members = part.as_ref().map(|part| part.members.clone());
+    let members = revalidator.members.clone();
     let sources = sources::all(&tiers, Arc::clone(&world.executor), members, world.outside.clone());
     let ipfs_deps = ipfs::Deps {
         blocks: stores.blocks,
         executor: Arc::clone(&world.executor),
         sources: sources.into(),
+        revalidator,
         tiers,
     };
     let control = SupervisorRef::vacant();
@@ -189,7 +192,13 @@ pub(super) fn wire(
     Ok(Wired { spec: root, service, judge_lease, farewell })
 }
 
-fn open_cache(settings: &NodeSettings, world: &World, stores: &Stores, refs: &Refs) -> cache::Deps {
+fn open_cache(
+    settings: &NodeSettings,
+    world: &World,
+    stores: &Stores,
+    refs: &Refs,
+    cluster: &Cluster,
+) -> cache::Deps {
     let actor = refs.cache.clone();
     let wake = Box::new(move || {
         if let Err(reason) = actor.tell(cache::WriteCache) {
@@ -197,8 +206,18 @@ fn open_cache(settings: &NodeSettings, world: &World, stores: &Stores, refs: &Re
         }
     });
     let (blocks, wall_ms) = (stores.blocks.clone(), world.clock.wall_ms());
+    // Holders drop unpinned blocks no more often.
+    let max_age_ms = settings.timing.gc_ms;
+    let tiers = Tiers::open(&stores.disk, blocks, settings.cache, max_age_ms, wall_ms, wake);
+    let (tiers, known) = (Arc::new(tiers), cluster.clone());
     cache::Deps {
-        tiers: Arc::new(Tiers::open(&stores.disk, blocks, settings.cache, wall_ms, wake)),
+        revalidator: Revalidator {
+            tiers: Arc::clone(&tiers),
+            members: settings.membership.as_ref().map(|_| cluster.members.clone()),
+            remotes: world.outside.remotes.clone(),
+            has_private: Arc::new(move || known.has_private()),
+        },
+        tiers,
         ipfs: refs.ipfs.clone(),
         executor: Arc::clone(&world.executor),
         prefetch_bytes: settings.cache.prefetch_bytes,

@@ -237,8 +237,3 @@ pub(crate) fn bad_cursor() -> Failure {
 pub(crate) fn applied_index(ctx: &Context) -> u64 {
     ctx.consensus().state.read(|state| state.index())
 }
-
-/// Whether anybody has had private content.
-pub(crate) fn has_private(ctx: &Context) -> bool {
-    ctx.privacy(|privacy| privacy.audiences().next().is_some())
-}

@@ -20,9 +20,7 @@ use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
 use crate::Remotes;
-use crate::catalogs::{
-    Stopped, has_private, on_bulk_lane, read_catalog, read_catalogs, remote_client,
-};
+use crate::catalogs::{Stopped, on_bulk_lane, read_catalog, read_catalogs, remote_client};
 use crate::memory::Loading;
 
 const LOADED_AT_ONCE: usize = 16;
@@ -106,7 +104,7 @@ impl Handles<ops::RemoteLocate, Caller> for Remotes {
 fn locations(service: &Remotes, remotes: &[Remote], cids: &[Cid]) -> RemoteLocations {
     let mut found = vec![Vec::new(); cids.len()];
     let (mut numbers, mut packs) = (BTreeMap::new(), Vec::new());
-    let has_private = has_private(&service.ctx);
+    let has_private = service.ctx.cluster.has_private();
     for remote in remotes {
         let memory = service.of(remote);
         read_catalog(&service.ctx, remote, |catalog| {
@@ -192,7 +190,7 @@ pub(crate) async fn load_indexes(
 ) -> Result<bool, Stopped> {
     let memory = service.of(remote);
     let is_found = |cid| {
-        let has_private = has_private(&service.ctx);
+        let has_private = service.ctx.cluster.has_private();
         let found = read_catalog(&service.ctx, remote, |it| {
             memory.locator.read(|all| places(it, has_private)(all, cid))
         });

@@ -53,6 +53,8 @@ pub(crate) struct Batch {
     pub(crate) reused: Vec<PackId>,
     /// A pin that earlier batches began, and that is no longer due.
     pub(crate) abandoned: Option<PackedPin>,
+    /// The packs that have the public form of a private block in this one.
+    pub(crate) public_packs: Vec<PackId>,
 }
 
 /// The pin that is being walked.
@@ -79,6 +81,8 @@ pub(crate) struct Packer<'a> {
     seen: BTreeSet<PackId>,
     /// The small packs that the current root reuses, if it is one of mutable files.
     small: BTreeSet<PackId>,
+    /// For [`Batch::public_packs`].
+    public_packs: BTreeSet<PackId>,
 }
 
 impl<'a> Packer<'a> {
@@ -101,6 +105,7 @@ impl<'a> Packer<'a> {
             failures: 0,
             seen: BTreeSet::new(),
             small: BTreeSet::new(),
+            public_packs: BTreeSet::new(),
         }
     }
 
@@ -134,7 +139,8 @@ impl<'a> Packer<'a> {
         let used = pins.iter().flat_map(|pin| pin.packs.keys().copied());
         let reused = used.filter(|id| self.seen.insert(*id)).collect();
         let is_empty = pack.is_none() && pins.is_empty() && abandoned.is_none();
-        (!is_empty).then_some(Batch { pack, pins, reused, abandoned })
+        let public_packs = Vec::from_iter(std::mem::take(&mut self.public_packs));
+        (!is_empty).then_some(Batch { pack, pins, reused, abandoned, public_packs })
     }
 
     fn is_due(&self, root: &Cid) -> bool {
@@ -235,6 +241,9 @@ impl<'a> Packer<'a> {
             if is_repeat {
                 continue;
             }
+            if known.is_none() && current.pin.root.is_private() {
+                self.note_public_packs(&current.pin.root, &cid);
+            }
             let place = known.unwrap_or_else(|| {
                 let Entry { offset, len, .. } =
                     writer.push(cid, &block.unwrap_or_default(), is_root);
@@ -245,6 +254,21 @@ impl<'a> Packer<'a> {
             self.count(&mut current.pin, cid, place)?;
         }
         Ok(())
+    }
+
+    /// An earlier public pin may have left a private block in packs. Those of the same root's public copy are rewritten
+    /// when that ends.
+    fn note_public_packs(&mut self, root: &Cid, cid: &BlockCid) {
+        let key = BlockKey::of(&ipfs_kit_content::private::public(cid));
+        read_catalog(&self.service.ctx, self.remote, |catalog| {
+            let is_left = |id: &PackId| {
+                catalog.packs().get(id).is_some_and(|it| it.state == PackState::Stored)
+                    && !catalog.packs_of(&root.public()).any(|it| it == *id)
+            };
+            self.memory.locator.read(|locator| {
+                self.public_packs.extend(locator.find(key).map(|at| at.pack).filter(is_left));
+            });
+        });
     }
 
     fn count(&self, pin: &mut PackedPin, cid: BlockCid, place: Place) -> Result<(), String> {

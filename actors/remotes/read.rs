@@ -24,7 +24,7 @@ use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Remotes;
-use crate::catalogs::{has_private, known_remotes, on_bulk_lane, read_catalogs, remote_client};
+use crate::catalogs::{known_remotes, on_bulk_lane, read_catalogs, remote_client};
 
 /// Bytes of blocks that one call reads.
 const READ_BYTES_MAX: u64 = 32 << 20;
@@ -40,6 +40,14 @@ const SUSPECTS_MAX: usize = 16;
 impl Remotes {
     pub fn has_remotes(&self) -> bool {
         known_remotes(&self.ctx).iter().any(|remote| remote.kind.has_packs())
+    }
+
+    pub async fn stored_blocks(&self, cids: &[Cid]) -> Vec<Cid> {
+        let request =
+            RemoteCids { cids: cids.iter().take(STEP_ITEMS_MAX).map(Into::into).collect() };
+        // After a failure the caller reads them, which reports it.
+        let located = self.ctx.ask::<ops::RemoteLocate>(request).await.unwrap_or_default();
+        cids.iter().zip(located.blocks).filter(|(_, at)| !at.is_empty()).map(|it| *it.0).collect()
     }
 
     pub fn remote_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes> {
@@ -62,7 +70,7 @@ impl Remotes {
 
 /// Packs mix the blocks of all audiences, so a leecher gets no ranges of them once there is private content.
 fn may_read_packs(ctx: &Context, caller: Caller) -> bool {
-    ctx.is_trusted(caller) || !has_private(ctx)
+    ctx.is_trusted(caller) || !ctx.cluster.has_private()
 }
 
 async fn read_through_master(ctx: &Context, request: RemoteCids) -> FromRemotes {

@@ -95,7 +95,9 @@ async fn upload(
     let batches = stream::unfold(packer, |mut packer| async move {
         packer.next().await.map(|batch| (batch, packer))
     });
-    let store = |Batch { pack, pins, reused, abandoned }| async move {
+    let store = |Batch { pack, pins, reused, abandoned, public_packs }| async move {
+        // First, because a later attempt would skip the blocks that are stored.
+        mark_packs(&service.ctx, remote, &public_packs, PackState::Sparse).await?;
         let written = pack.as_ref().map(|(id, _)| *id);
         if let Some((id, packed)) = pack {
             store_pack(service, remote, id, packed).await?;

@@ -2,14 +2,11 @@
 //!
 //! Values are JSON. A share that cannot be decoded grants nothing, and such a default means private.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
 use crate::access::Secret;
 use crate::accounts::{self, Accounts, token_id};
-use crate::cluster::delta::Change;
-use crate::id::{Audience, Cid, TokenId};
+use crate::id::{Audience, TokenId};
 use crate::ops::ShareInfo;
 use crate::records::{Record, Records, TableId, Write};
 
@@ -116,16 +113,4 @@ pub fn put_share(share: &Share) -> Write {
 /// The write that revokes a share.
 pub fn remove_share(id: TokenId) -> Write {
     accounts::remove(share_key(id))
-}
-
-/// The public roots that these changes unpin while they change a private pin of the same CID, as a replacement does.
-pub fn made_private(changes: &[Change]) -> Vec<Cid> {
-    let edits =
-        changes.iter().filter_map(|it| if let Change::Pin(edit) = it { Some(edit) } else { None });
-    let private = edits.clone().filter(|it| it.key.is_private());
-    let private = BTreeSet::from_iter(private.map(|it| it.key.public()));
-    edits
-        .filter(|it| it.new.is_none() && private.contains(&it.key))
-        .map(|it| it.key.clone())
-        .collect()
 }

@@ -312,14 +312,7 @@ impl Context {
 
     /// Looks at the newest users and tokens that this node has, without asking any other.
     pub fn known_accounts<R>(&self, look: impl FnOnce(Accounts<'_>) -> R) -> R {
-        let cluster = &self.cluster;
-        let (consensus, seen) = (&cluster.consensus, cluster.view.read(|view| view.index()));
-        // A master's view lags behind its state during a bulk, and the state of a new master behind its view.
-        let is_master = consensus.status.read(|status| status.running);
-        if is_master && consensus.state.read(|state| state.index()) >= seen {
-            return consensus.state.read(|state| look(Accounts(state.records())));
-        }
-        cluster.view.read(|view| look(Accounts(view.records())))
+        self.cluster.known_records(|records| look(Accounts(records)))
     }
 
     /// The same for the table about private content.

@@ -187,6 +187,10 @@ impl RemoteReader for Operations {
         self.remotes.current().has_remotes()
     }
 
+    fn stored_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, Vec<BlockCid>> {
+        Box::pin(async move { self.remotes.current().stored_blocks(cids).await })
+    }
+
     fn remote_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
         Box::pin(async move { self.remotes.current().remote_blocks(cids).await })
     }

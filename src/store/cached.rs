@@ -25,6 +25,8 @@ pub struct FileName {
     pub len_bytes: u32,
     /// When it was written, in milliseconds since 1970.
     pub since_ms: u64,
+    /// Whether it came from outside the cluster.
+    pub is_external: bool,
 }
 
 impl FileName {
@@ -33,7 +35,8 @@ impl FileName {
     }
 
     fn text(&self) -> String {
-        format!("{}.{}.{}", self.block, self.len_bytes, self.since_ms)
+        let origin = if self.is_external { ".external" } else { "" };
+        format!("{}.{}.{}{origin}", self.block, self.len_bytes, self.since_ms)
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -42,6 +45,7 @@ impl FileName {
             block: parts.next()?.to_owned(),
             len_bytes: parts.next()?.parse().ok()?,
             since_ms: parts.next()?.parse().ok()?,
+            is_external: parts.next().is_some(),
         };
         (name.len_bytes <= LEN_BYTES_MAX && name.text() == text).then_some(name)
     }

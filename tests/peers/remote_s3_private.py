@@ -77,6 +77,19 @@ def private_content_is_not_read_from_an_unfinished_public_upload(site: Site) -> 
         site.assert_content(master, cid, file)
 
 
+def private_content_is_not_read_from_the_packs_of_a_removed_pin(site: Site) -> None:
+    master = master_that_deletes_no_pack(site)
+    tree = site.directory({"kept/a": 500 * KIB, "secret/b": KIB})
+    whole = master.add(tree)
+    master.wait_until_stored(whole)
+    kept = master.add(tree / "kept", "--replicas", 0)
+    eventually("it is archived", lambda: master.is_archived(kept))
+    master.run("pin", "rm", whole)
+    secret = master.add(tree / "secret" / "b", "--private")
+    wait_until_absent(site, master, secret)
+    site.assert_content(master, kept, tree / "kept")
+
+
 def private_files_are_not_read_from_their_former_public_packs(site: Site) -> None:
     master = master_that_deletes_no_pack(site)
     root = write(master, "/a")
@@ -91,5 +104,6 @@ CASES = [
     private_imports_stage_no_public_blocks,
     private_content_is_not_read_from_its_former_public_packs,
     private_content_is_not_read_from_an_unfinished_public_upload,
+    private_content_is_not_read_from_the_packs_of_a_removed_pin,
     private_files_are_not_read_from_their_former_public_packs,
 ]

@@ -202,6 +202,10 @@ impl Deps {
         if missing.is_empty() {
             return Ok(search);
         }
+        self.revalidator.note_privacy();
+        if !search.is_over() && *farthest >= Tier::Members {
+            self.revalidator.revalidate(&missing, holders).await;
+        }
         let is_prefetch = matches!(purpose, Purpose::Prefetch(_));
         let names = missing.iter().map(Into::into).collect();
         let _searching = self.tiers.under_way.begin(names, is_prefetch).await;
@@ -235,6 +239,9 @@ impl Deps {
             blocks.retain(|(cid, _)| {
                 Some(*cid) == needed || denylist.as_ref().is_none_or(|it| !it.denies(cid))
             });
+            if tier >= Tier::Members {
+                self.tiers.fetched(&blocks, source.reach() == Tier::Remote);
+            }
             self.tiers.came(tier, &blocks, purpose);
             let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
             missing.retain(|cid| !came.contains(cid));

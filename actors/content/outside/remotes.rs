@@ -29,6 +29,9 @@ pub trait RemoteReader: Send + Sync {
     /// Whether there is a remote with packs.
     fn has_remotes(&self) -> bool;
 
+    /// Those of these blocks that a remote is known to have. None is read.
+    fn stored_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, Vec<Cid>>;
+
     /// The first of these blocks and some of the others.
     fn remote_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes>;
 
@@ -57,6 +60,14 @@ impl Remotes {
                 reader.remote_blocks(cids).await
             }
             _ => FromRemotes::default(),
+        }
+    }
+
+    /// See [`RemoteReader::stored_blocks`].
+    pub async fn stored(&self, cids: &[Cid]) -> Vec<Cid> {
+        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
+            Some(reader) if reader.has_remotes() => reader.stored_blocks(cids).await,
+            _ => Vec::new(),
         }
     }
 

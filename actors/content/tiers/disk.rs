@@ -17,6 +17,7 @@ use ipfs_kit_store::cached::{CachedFiles, FileName};
 use ipfs_kit_store::disk::{AlignedBuf, DiskError};
 
 use super::backlog::Backlog;
+use super::freshness::Freshness;
 use super::memory::MemoryTier;
 use crate::shared::Shared;
 
@@ -32,6 +33,7 @@ pub(super) struct DiskTier {
     floor_bytes: u64,
     /// Knows of the reads that never came as far as the disk.
     memory: Arc<MemoryTier>,
+    freshness: Arc<Freshness>,
     /// Locked first, by whoever makes or deletes files. The other locks are never held while the disk works.
     writer: Shared<AlignedBuf>,
     pub ledger: Shared<Ledger>,
@@ -39,7 +41,8 @@ pub(super) struct DiskTier {
 }
 
 fn name_of(cid: &Cid, entry: Entry) -> FileName {
-    FileName { block: cid.to_string(), len_bytes: entry.len_bytes, since_ms: entry.since_ms }
+    let Entry { len_bytes, since_ms, is_external, .. } = entry;
+    FileName { block: cid.to_string(), len_bytes, since_ms, is_external }
 }
 
 impl DiskTier {
@@ -49,16 +52,18 @@ impl DiskTier {
         max_bytes: u64,
         floor_bytes: u64,
         memory: Arc<MemoryTier>,
+        freshness: Arc<Freshness>,
     ) -> Self {
         let (ledger, (writer, backlog)) = (Shared::new(Ledger::new(max_bytes)), Default::default());
-        Self { files, max_bytes, floor_bytes, memory, writer, ledger, backlog }
+        Self { files, max_bytes, floor_bytes, memory, freshness, writer, ledger, backlog }
     }
 
     /// Takes over what earlier runs have left, as far as it fits.
     pub fn load(&self, now_ms: u64) -> Result<(), DiskError> {
         for name in self.files.list()? {
-            let FileName { len_bytes, since_ms, .. } = name;
-            let entry = Entry { len_bytes, since_ms, heat: Heat::first(since_ms.min(now_ms)) };
+            let FileName { len_bytes, since_ms, is_external, .. } = name;
+            let heat = Heat::first(since_ms.min(now_ms));
+            let entry = Entry { len_bytes, since_ms, heat, is_external };
             let Some(cid) = name.block.parse().ok().filter(|cid| name_of(cid, entry) == name)
             else {
                 continue;
@@ -66,6 +71,8 @@ impl DiskTier {
             // A power cut can bring back a file that was deleted and written again.
             if !self.ledger.write(|ledger| ledger.insert(&cid, entry)) {
                 self.files.remove(&name)?;
+            } else if is_external {
+                self.freshness.confirm(now_ms, cid, true);
             }
         }
         // Files that can't be deleted stay in the ledger, so that evicting them fails too.
@@ -75,6 +82,11 @@ impl DiskTier {
 
     pub fn entry(&self, cid: &Cid) -> Option<Entry> {
         self.ledger.read(|ledger| ledger.get(cid))
+    }
+
+    /// The entry, unless its file has to be written again because the block has since come from outside.
+    pub fn current(&self, cid: &Cid) -> Option<Entry> {
+        self.entry(cid).filter(|it| it.is_external || !self.freshness.is_external(cid))
     }
 
     /// A verified block. One that is damaged or can't be read is dropped: it can be fetched again.
@@ -162,6 +174,9 @@ impl DiskTier {
         heat: Heat,
         buffer: &mut AlignedBuf,
     ) -> Result<bool, DiskError> {
+        if let (Some(outdated), None) = (self.entry(cid), self.current(cid)) {
+            self.delete(cid, outdated)?;
+        }
         if self.ledger.write(|ledger| ledger.heat_up(cid, heat)) {
             return Ok(true);
         }
@@ -170,7 +185,8 @@ impl DiskTier {
         if cost_bytes > self.max_bytes || !self.make_room(cost_bytes)? {
             return Ok(false);
         }
-        let entry = Entry { len_bytes, since_ms: now_ms, heat };
+        let is_external = self.freshness.is_external(cid);
+        let entry = Entry { len_bytes, since_ms: now_ms, heat, is_external };
         let written = self.files.write(&name_of(cid, entry), bytes, buffer);
         // Half a file takes room too, until it is deleted.
         self.ledger.write(|ledger| ledger.insert(cid, entry));

@@ -110,7 +110,7 @@ impl Source for OnDisk {
         Box::pin(async move {
             let disk = &self.tiers.disk;
             let (mut there, mut bytes) = (Vec::new(), 0);
-            for cid in wanted.cids {
+            for cid in wanted.cids.iter().filter(|cid| self.tiers.is_fresh(&(*cid).into())) {
                 if let Some(entry) = disk.entry(&cid.into()).filter(|_| bytes < FOUND_BYTES_MAX) {
                     bytes += entry.len_bytes as usize;
                     there.push(*cid);
@@ -143,6 +143,13 @@ impl Source for OnMembers {
     }
 }
 
+pub(super) fn prefer(holders: &Shared<Vec<NodeId>>, node: NodeId) {
+    holders.write(|all| {
+        all.retain(|other| *other != node);
+        all.insert(0, node);
+    });
+}
+
 /// Does what the fetch wants, until the needed block is there or nobody is left.
 pub(crate) async fn ask_members(
     members: &Members,
@@ -171,10 +178,7 @@ pub(crate) async fn ask_members(
                         false => work(executor, WorkLane::Bulk, job).await?,
                     };
                     if !came.is_empty() {
-                        wanted.holders.write(|all| {
-                            all.retain(|other| *other != node);
-                            all.insert(0, node);
-                        });
+                        prefer(wanted.holders, node);
                     }
                     fetch.gave(node, given);
                     found.blocks.extend(came);

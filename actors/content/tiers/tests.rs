@@ -19,6 +19,8 @@ const KIB: u64 = 1024;
 const BOUNDS: Bounds =
     Bounds { memory_bytes: 64 * KIB, disk_bytes: 128 * KIB, prefetch_bytes: 32 * KIB };
 
+const MAX_AGE_MS: u64 = 60_000;
+
 type Block = (Cid, Bytes);
 
 fn sized(n: u64, len_bytes: u64) -> Block {
@@ -39,7 +41,7 @@ fn open_with(disk: &SimDisk, bounds: Bounds, reserve_bytes: u64) -> Tiers {
         ..BlockStoreOptions::new([1; 16], hash::matches)
     };
     let (store, _) = BlockStore::open(Arc::clone(&disk), "blocks", options).unwrap();
-    Tiers::open(&disk, store, bounds, 1_000, Box::new(|| {}))
+    Tiers::open(&disk, store, bounds, MAX_AGE_MS, 1_000, Box::new(|| {}))
 }
 
 fn open(disk: &SimDisk) -> Tiers {
@@ -268,4 +270,37 @@ fn a_block_that_is_placed_often_takes_its_space_once() {
     let mut placing = Placing::new(LocalTier::Memory);
     (0..10_000).for_each(|_| placing.put(&tiers, cid.clone(), bytes.clone()).unwrap());
     assert_eq!(placing.arrived(&tiers).unwrap().blocks, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_private_content_only_external_blocks_stay_fresh() {
+    let (disk, all) = (SimDisk::new(1), [0, 1, 2].map(block));
+    let tiers = open(&disk);
+    let fetch = |(cid, bytes): &Block, is_external| {
+        tiers.fetched(&[(cid.to_cid(), bytes.clone())], is_external);
+    };
+    let fresh = |tiers: &Tiers| all.each_ref().map(|(cid, _)| tiers.is_cached(&cid.to_cid()));
+    fetch(&all[0], true);
+    fetch(&all[1], false);
+    read_and_write(&tiers, 0..3);
+    assert_eq!(fresh(&tiers), [true; 3]);
+    tiers.freshness.require();
+    fetch(&all[2], false);
+    assert_eq!(fresh(&tiers), [true, false, true]);
+    tokio::time::advance(Duration::from_millis(MAX_AGE_MS)).await;
+    assert_eq!(fresh(&tiers), [true, false, false]);
+    assert_eq!(tiers.in_memory(&all[2].0, &Purpose::Warm), None);
+
+    (3..2_000).for_each(|n| fetch(&sized(n, 8), false));
+    assert!(tiers.needs_pruning());
+    tiers.prune();
+    assert_eq!(tiers.freshness.count(), 2);
+
+    let restarted = open(&disk);
+    restarted.freshness.require();
+    assert_eq!(fresh(&restarted), [true, false, false]);
+    restarted.fetched(&[(all[1].0.to_cid(), all[1].1.clone())], true);
+    restarted.keep(all[1].0.clone(), all[1].1.clone());
+    restarted.tend_disk().unwrap();
+    assert!(open(&disk).freshness.is_external(&all[1].0) && files(&disk).len() == 3);
 }

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::{self, AddOptions, Node};
-use ipfs_kit_core::id::Audience;
-use ipfs_kit_core::ops::{CacheLs, CacheLsRequest, CacheStats, Nothing, PinAdd, PinAddRequest};
+use ipfs_kit_core::ops::{CacheEvict, CacheEvictRequest, CacheStats, Nothing};
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_supervision::TaskInjection::{Hang, Panic};
 
@@ -13,7 +12,7 @@ use crate::injection::{failed, tree};
 use crate::tasks::is_shown;
 
 /// The tasks whose stories are told here.
-pub const TRIED: &[&str] = &["evict", "prefetch", "write-cache"];
+pub const TRIED: &[&str] = &["prefetch", "prune", "write-cache"];
 
 /// Reads a new folder through the leecher; how many prefetched bytes it has used so far.
 async fn read_folder(stage: &mut Stage, number: u64) -> Result<u64, Broken> {
@@ -51,38 +50,39 @@ fn the_cache_writes_and_prefetches_again_after_a_failure() {
     }
 }
 
-/// Reads a new tree through the leecher, and makes it private; whether the leecher then still has its root.
-async fn stays_cached(stage: &mut Stage, number: u64) -> Result<bool, Broken> {
+/// Has the leecher cache and evict more blocks than it remembers without pruning.
+async fn overflow(stage: &mut Stage, number: u64) -> Result<(), Broken> {
     let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
-    let content = Content::small(stage.seed, number);
+    let content = Content::of_crumbs(stage.seed, number, 1_100);
     let adding = client::add(&cluster, &ledger, WORKER, content, AddOptions::default());
     let client::Added::Acknowledged(cid) = stage.during(adding).await? else {
-        return Err(failed("the tree was not added".to_owned()));
+        return Err(failed("the folder was not added".to_owned()));
     };
     client::read_back(stage, LEECHER, &cid).await?;
-    ledger.borrow_mut().begin(&cid);
-    ledger.borrow_mut().expect_crowd([cid.for_audience(Some(Audience::CLUSTER))]);
-    let request = PinAddRequest { private: Some(true), ..PinAddRequest::of(cid.clone()) };
-    let pin = |node: Arc<dyn Node>| async move { api::run::<PinAdd>(&*node, request).await };
-    stage.during(client::ask(&cluster, WORKER, "make it private", pin)).await?.map_err(failed)?;
-    stage.pass(10_000).await?;
-    let request = CacheLsRequest { tier: None, limit: None };
-    let list = |node: Arc<dyn Node>| async move { api::run::<CacheLs>(&*node, request).await };
-    let cached = stage.during(client::ask(&cluster, LEECHER, "list its cache", list)).await?;
-    Ok(cached.map_err(failed)?.items.iter().any(|block| block.cid == cid))
+    let request = CacheEvictRequest { all: true, ..CacheEvictRequest::default() };
+    let evict = |node: Arc<dyn Node>| async move { api::run::<CacheEvict>(&*node, request).await };
+    stage.during(client::ask(&cluster, LEECHER, "evict", evict)).await?.map_err(failed).map(drop)
 }
 
 #[test]
-fn the_cache_evicts_again_after_a_failure() {
+fn the_cache_prunes_again_after_a_failure() {
     for how in [Panic, Hang] {
         play_scene(82, async |stage| {
             begin(stage).await?;
+            let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+            let private = AddOptions { private: Some(true), ..AddOptions::default() };
+            let content = Content::small(stage.seed, 1);
+            stage.during(client::add(&cluster, &ledger, WORKER, content, private)).await?;
             let path = ActorPath::parse("/node/role/cache").expect("a path");
-            let tree = tree(&stage.cluster.borrow(), LEECHER).map_err(failed)?;
-            tree.inject_task(&path, "evict", how);
-            stays_cached(stage, 1).await?;
-            is_shown(stage, &tree, &path, "evict").await?;
-            assert!(!stays_cached(stage, 2).await?);
+            let tree = tree(&cluster.borrow(), LEECHER).map_err(failed)?;
+            tree.inject_task(&path, "prune", how);
+            overflow(stage, 2).await?;
+            is_shown(stage, &tree, &path, "prune").await?;
+            stage.pass(10_000).await?;
+            tree.inject_task(&path, "prune", Panic);
+            overflow(stage, 3).await?;
+            stage.pass(10_000).await?;
+            assert!(!tree.waits_for_task(&path, "prune"));
             Ok(())
         });
     }

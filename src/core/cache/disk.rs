@@ -22,6 +22,8 @@ pub struct Entry {
     pub since_ms: u64,
     /// How much it is in use.
     pub heat: Heat,
+    /// Whether it came from outside the cluster.
+    pub is_external: bool,
 }
 
 /// The blocks on the disk, by name and by heat. Its owner deletes a file before it removes the entry, so that the

@@ -226,7 +226,9 @@ impl Catalog {
 
     /// Whether a pack was to be rewritten, and all its copies have left it.
     pub fn is_superseded(&self, pack: PackId) -> bool {
-        self.packs.get(&pack).is_some_and(|it| it.state == PackState::Sparse)
+        self.packs
+            .get(&pack)
+            .is_some_and(|it| matches!(it.state, PackState::Sparse | PackState::Damaged))
             && !self.used.contains_key(&pack)
     }
 

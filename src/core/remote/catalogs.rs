@@ -244,7 +244,7 @@ impl Catalogs {
             };
             (catalog.remote.name.clone(), catalog.packs_of(root).filter(is_stored).collect())
         };
-        self.all().map(stored).collect()
+        self.all().filter(|it| it.copies().contains_key(root)).map(stored).collect()
     }
 
     /// Has a root's former packs rewritten where its copy has ended, so that they get [superseded](Catalog::is_superseded).

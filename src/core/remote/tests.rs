@@ -510,6 +510,9 @@ fn superseded_packs_may_be_needed_only_by_pins_that_no_member_has() {
     let archived = [(marks::REMOTE_KEY, "a"), (marks::ARCHIVE_KEY, marks::DEFAULT_REPLICAS)];
     claim(&mut world, 3, crate::claim::RECOVERED, &archived);
     assert!(catalog(&world).may_need_superseded());
+    upload(&mut world, 2);
+    mark(&mut world, 2, PackState::Damaged);
+    assert!(catalog(&world).is_superseded(PackId(2)));
     store(&mut world, 3, 1, 10);
     assert!(!catalog(&world).is_superseded(PackId(1)) && !catalog(&world).may_need_superseded());
 }

@@ -3,9 +3,9 @@
 use ipfs_kit_core::id::Cid;
 use serde_json::{Value, json};
 
-use super::private::{CONTENT, GATEWAY, file, gateway, is_public, leecher, root};
+use super::private::{CONTENT, GATEWAY, LEECHER, file, gateway, is_public, leecher, root};
 use super::{User, setup};
-use crate::harness::{Node, Place, eventually, free_address, kit, text};
+use crate::harness::{Node, Place, eventually, free_address, kit, read, text};
 
 /// Whether each pin of a CID is private, public ones first.
 async fn privacies(node: &Node, cid: &str) -> Vec<bool> {
@@ -77,6 +77,47 @@ async fn either_cid_version_leaves_the_caches_however_the_public_claim_ends() {
         };
         assert!(eventually(is_absent).await, "{name}");
     }
+}
+
+#[tokio::test]
+async fn a_member_that_was_down_serves_only_cached_blocks_that_are_still_public() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &GATEWAY).await;
+    let leecher = leecher(&place, &master).await;
+    let outside = place.node_with("outside", &[], &GATEWAY).await;
+    let external = root(&outside.json(&["add", &file(&place, "external")]).await);
+    let url = format!("http://{}", read(&outside, "gateway.addr"));
+    let settings = [LEECHER[0], LEECHER[1], ("IPFS_KIT_GATEWAYS", url.as_str())];
+    let leecher = Node::up(&leecher.stopped().await, &settings).await;
+    let (secret, _) = (file(&place, "tree/secret"), file(&place, "tree/shared"));
+    let tree = root(&master.json(&["add", "-r", text(&place.path("tree"))]).await);
+    let shared = root(&master.json(&["add", text(&place.path("tree/shared"))]).await);
+    let inner = master.json(&["ls", &tree]).await[0]["cid"].as_str().unwrap().to_owned();
+    for cid in [&inner, &shared, &external] {
+        leecher.says(&["cache", "warm", cid]).await;
+    }
+    let folder = leecher.folder_after_kill().await;
+    outside.stopped().await;
+
+    // No pin relates the private file to the public tree.
+    for node in [&master, &worker] {
+        node.until(&["store", "stat"], |store| store["leases"] == 0).await;
+    }
+    master.says(&["pin", "rm", &tree]).await;
+    assert_eq!(root(&master.json(&["add", "--private", &secret]).await), inner);
+    let leecher = Node::up(&folder, &LEECHER).await;
+    let is_absent = async || {
+        for node in [&master, &worker] {
+            node.says(&["store", "gc"]).await;
+        }
+        !is_public(&leecher, &inner).await
+    };
+    assert!(eventually(is_absent).await);
+    assert!(is_public(&leecher, &shared).await && is_public(&leecher, &external).await);
+    let stats = leecher.json(&["cache", "stats"]).await;
+    let tiers = stats["tiers"].as_array().unwrap();
+    let members = tiers.iter().find(|it| it["tier"] == "members").unwrap();
+    assert_eq!(members["hits"], 0, "revalidation sends no block: {stats}");
 }
 
 #[tokio::test]

@@ -12,6 +12,8 @@ use super::{User, cases};
 use crate::harness::{Node, Place, eventually, free_address, http, status_and_text, text};
 
 pub(super) const GATEWAY: [(&str, &str); 1] = [("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0")];
+/// Cached blocks are revalidated after a second.
+pub(super) const LEECHER: [(&str, &str); 2] = [GATEWAY[0], ("IPFS_KIT_STORAGE_GC_INTERVAL", "1s")];
 /// In the content of every private file.
 pub(super) const CONTENT: &str = "classified";
 /// The name of a file in a private directory.
@@ -86,7 +88,7 @@ pub(super) async fn leecher(place: &Place, master: &Node) -> Node {
     let (join, address) = (master.token(&["--role", "leecher"]).await, free_address());
     let init =
         ["--role", "leecher", "--join", &join, "--listen", &address, "--advertise", &address];
-    setup::start(place, "l", &init, &GATEWAY).await
+    setup::start(place, "l", &init, &LEECHER).await
 }
 
 #[tokio::test]

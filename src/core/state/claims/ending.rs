@@ -9,7 +9,6 @@ use crate::id::{Audience, Cid};
 use crate::private::Privacy;
 use crate::state::ClusterState;
 use crate::state::apply::Executed;
-use crate::table::{Edit, SetHash};
 
 impl ClusterState {
     /// Ends claims that [`ClusterState::judge`] has found to be there and the owner's. If the owner's private pin has
@@ -59,14 +58,12 @@ impl ClusterState {
             self.emit_claim("removed", cid, claim.owner, &claim.name);
             self.claims.discount(claim.owner, root.pin.spec.size_bytes);
         }
-        // The private pins of others must stay unnoticed.
-        let successor = ended.iter().find_map(|claim| self.private_pin(cid, claim.owner));
-        let is_now_private = successor.is_some()
-            || !cid.is_private() && ended.iter().any(|claim| self.is_of_private_files(claim));
-        let packs = if is_now_private { self.remotes.stored_packs(cid) } else { Vec::new() };
+        let mut packs = self.remotes.stored_packs(cid);
+        if !packs.is_empty() && !self.is_kept_privately(cid, &ended) {
+            packs.clear();
+        }
         if left.is_empty() {
             self.put_pin(cid, None, out);
-            out.extend(successor.and_then(|root| self.unchanged_pin(root)));
         } else {
             let mut known = root.pin.spec.clone();
             known.size_bytes.take_if(|_| self.takes_stated_size(root.slot, &ended, &left));
@@ -88,15 +85,16 @@ impl ClusterState {
         Some(cid.for_audience(Some(audience))).filter(|root| self.pins.contains_key(root))
     }
 
+    fn is_kept_privately(&self, cid: &Cid, ended: &[Claim]) -> bool {
+        let is_pinned = |audience| self.pins.contains_key(&cid.for_audience(Some(audience)));
+        !cid.is_private()
+            && (Privacy(self.records()).audiences().any(is_pinned)
+                || ended.iter().any(|claim| self.is_of_private_files(claim)))
+    }
+
     fn is_of_private_files(&self, claim: &Claim) -> bool {
         let namespace = claim.metadata.get(NAMESPACE_KEY).filter(|_| claim.owner == Owner::Files);
         let namespace = namespace.filter(|_| !Privacy(self.records()).is_unused());
         namespace.and_then(|it| self.current_marker(it)).is_some_and(|it| it.root.is_private())
-    }
-
-    /// A change that changes nothing, for [`made_private`](crate::private::made_private).
-    fn unchanged_pin(&self, key: Cid) -> Option<Change> {
-        let pin = self.pins.get(&key)?;
-        Some(Change::Pin(Edit { key, old: SetHash::of(Some(pin)), new: Some(pin.clone()) }))
     }
 }
