@@ -190,6 +190,11 @@ pub fn privacy_of(number: u64) -> Option<bool> {
     (number % 5 == 3).then_some(true)
 }
 
+/// Some look like claims of the Kubo API, which must leave them alone.
+fn name_of(number: u64) -> String {
+    format!("{}tree-{number}", if number.is_multiple_of(2) { "kubo:" } else { "" })
+}
+
 async fn read_file(node: &dyn Node, path: String) -> Result<Vec<u8>, Failure> {
     let mut file = node.cat(path, ByteRange::default()).await?;
     let mut bytes = Vec::new();
@@ -257,9 +262,10 @@ impl Client {
                 (70..=88, Some((cid, _))) if cid.is_private() => {
                     read_without_token(&self.cluster, &self.ledger, at, &cid).await
                 }
+                (86..=88, Some((cid, number))) => self.make_private(at, &cid, number).await,
                 (70..=74, Some((cid, _))) => self.claim(at, &cid).await,
                 (75..=76, Some((cid, _))) => self.withdraw(at, &cid).await,
-                (77..=88, Some((cid, _))) => self.look(at, &cid).await,
+                (77..=85, Some((cid, _))) => self.look(at, &cid).await,
                 (89.., Some((cid, _))) => read(&self.cluster, &self.ledger, at, &cid).await,
                 (draw, _) => {
                     let again = if draw < 25 { self.ended.pop() } else { None };
@@ -283,8 +289,7 @@ impl Client {
         let expires = self.rng.chance(100);
         let life_ms = self.rng.within(LIFE_MIN_MS..=LIFE_MAX_MS);
         let options = AddOptions {
-            // Some look like claims of the Kubo API, which must leave them alone.
-            name: format!("{}tree-{number}", if number.is_multiple_of(2) { "kubo:" } else { "" }),
+            name: name_of(number),
             metadata: [(DEPTH_KEY.into(), (number % 3).to_string())].into(),
             replicas_min: Some(self.rng.within(1..=u64::from(max)) as u16),
             replicas_max: Some(max),
@@ -339,6 +344,31 @@ impl Client {
         let removed = asked.await?;
         self.ledger.borrow_mut().end(cid, removed.index);
         self.ended.push(number);
+        Ok(())
+    }
+
+    /// Has a node cache a public tree, and replaces its claim by a private one. Other claims may keep it public.
+    async fn make_private(&mut self, reader: HostId, cid: &Cid, number: u64) -> Result<(), String> {
+        read(&self.cluster, &self.ledger, reader, cid).await?;
+        let masters = self.cluster.borrow().running_masters();
+        let at = *self.rng.pick(&masters).ok_or("no master runs")?;
+        let private = cid.for_audience(Some(Audience::CLUSTER));
+        self.mine.retain(|(mine, _)| mine != cid);
+        self.ledger.borrow_mut().begin(cid);
+        self.ledger.borrow_mut().ask(&private, Content::of(self.seed, number), Ends::Never);
+        let request = PinAddRequest {
+            name: name_of(number),
+            private: Some(true),
+            replicas_min: Some(1),
+            replicas_max: Some(2),
+            ..PinAddRequest::of(cid.clone())
+        };
+        let what = format!("make {cid} private");
+        let asked = ask(&self.cluster, at, &what, |node| async move {
+            api::run::<PinAdd>(&*node, request).await
+        });
+        let pin = asked.await?;
+        self.ledger.borrow_mut().acknowledge(&private, pin.revision);
         Ok(())
     }
 

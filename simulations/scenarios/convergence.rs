@@ -52,9 +52,10 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
         files::check(stage).await?;
     }
     librarian::check(stage, REST_MS).await?;
-    let mut below = Below::new();
+    let (before, mut below) = (pinned(stage)?, Below::new());
     let collected = |cluster: &Cluster| collected(cluster, &mut below);
     stage.until_every(1_000, "only what is needed is kept", COLLECT_MS, collected).await?;
+    check_privacy(stage, &before).await?;
     stage
         .until_every(1_000, "the alerts match the faults", ALERTS_MS, alerts::match_faults)
         .await?;
@@ -68,10 +69,7 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
 async fn read(stage: &mut Stage, cid: &Cid, ended: usize) -> Result<(), Broken> {
     let mut reader = stage.cluster.borrow().reader();
     if cid.is_private() {
-        let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
-        reader = cluster.borrow().running_masters().first().copied().unwrap_or(reader);
-        // It fails only for a tree without files.
-        let _ = stage.during(client::read_without_token(&cluster, &ledger, reader, cid)).await?;
+        reader = stage.cluster.borrow().running_masters().first().copied().unwrap_or(reader);
     }
     let Err(broken) = client::read_back(stage, reader, cid).await else { return Ok(()) };
     if !pinned(stage)?.contains(cid) {
@@ -83,6 +81,26 @@ async fn read(stage: &mut Stage, cid: &Cid, ended: usize) -> Result<(), Broken> 
     }
     stage.until("rest after a node ended by itself", REST_MS, at_rest).await?;
     client::read_back(stage, reader, cid).await
+}
+
+/// READ-4 on every node, also for trees that were public, unless they were still among the roots pinned `before` the
+/// last garbage collection.
+async fn check_privacy(stage: &mut Stage, before: &[Cid]) -> Result<(), Broken> {
+    let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+    let is_only_private = |cid: &&Cid| cid.is_private() && !before.contains(&cid.public());
+    let private = Vec::from_iter(before.iter().filter(is_only_private));
+    if private.iter().any(|cid| ledger.borrow().items().contains_key(&cid.public())) {
+        let fresh_ms = cluster.borrow().profile.timing.gc_ms;
+        stage.pass(fresh_ms).await?;
+    }
+    let hosts = Vec::from_iter(cluster.borrow().running().into_iter().map(|(host, _)| host));
+    for cid in private {
+        for host in &hosts {
+            // It fails only for a tree without files.
+            let _ = stage.during(client::read_without_token(&cluster, &ledger, *host, cid)).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Every pin of the users that the leader knows.

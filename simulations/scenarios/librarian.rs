@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::ops::{IndexFind, IndexShard, ShardRequest, ShardWork, TableQuery};
 use ipfs_kit_core::state::ClusterState;
@@ -107,8 +108,10 @@ impl Librarian {
         for (cid, known) in before {
             let is_sure = known != Known::Unknown && ledger.items()[&cid].known == known;
             let is_indexed = matches!(known, Known::Present { .. }) && !cid.is_private();
-            let is_found =
-                [cid.public(), cid.clone()].iter().any(|it| roots.contains(&*it.to_string()));
+            let is_listed = |root: &Cid| roots.contains(&*root.to_string());
+            // A tree that was made private has its own item for the public pin.
+            let is_found = is_listed(&cid)
+                || !ledger.items().contains_key(&cid.public()) && is_listed(&cid.public());
             if is_sure && is_found != is_indexed {
                 ledger.accuse("INDEX-1", format!("{cid} is {known:?}, and {at} finds otherwise"));
             }
