@@ -156,6 +156,34 @@ echo freed
 "${kit[@]}" up
 "#;
 
+/// Runs like [`ON_A_FULL_DISK`].
+const WITHOUT_A_RESERVE: &str = r#"
+mount -t tmpfs -o size=200m,mode=700 disk "$2" || exit
+echo mounted
+set -ex
+export IPFS_KIT_STORAGE_ALLOW_VOLATILE=true IPFS_KIT_STORAGE_RESERVE=0B IPFS_KIT_TASKS_SANDBOX=optional
+kit=("$0" "$@")
+"${kit[@]}" init --role master --listen 127.0.0.1:0 --replicas 1
+"${kit[@]}" up --with-parent &
+until "${kit[@]}" files ls /; do kill -0 $!; sleep 0.2; done
+for _ in 1 2; do head -c 40M /dev/urandom | "${kit[@]}" add -; done
+echo added
+kill $!
+"#;
+
+#[tokio::test]
+async fn preallocation_leaves_room_for_the_logs_on_a_small_disk() {
+    let place = Place::new();
+    let folder = place.path("n");
+    std::fs::create_dir(&folder).unwrap();
+    let shell = ["unshare", "--map-root-user", "--mount", "bash", "-c", WITHOUT_A_RESERVE];
+    let ended = kit_through(&shell, &folder, &[]).await;
+    if !ended.stdout.starts_with("mounted") {
+        return crate::skip::report("needs a mount namespace");
+    }
+    assert!(ended.stdout.ends_with("added\n"), "{ended:?}");
+}
+
 #[tokio::test]
 async fn a_node_starts_on_a_full_disk_and_frees_space() {
     let place = Place::new();

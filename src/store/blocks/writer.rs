@@ -257,12 +257,15 @@ impl Inner {
     }
 
     fn capacity_in(&self, dir: Free) -> u64 {
-        let mut bytes =
-            dir.usable_bytes(self.options.reserve_bytes).min(self.options.segment_bytes);
-        if self.registry.is_none() {
-            bytes = bytes.min(self.max_bytes().saturating_sub(read(&self.catalog).used_bytes));
+        let usable_bytes = dir.usable_bytes(self.options.reserve_bytes);
+        let bytes = usable_bytes.min(self.options.segment_bytes);
+        if self.registry.is_some() {
+            return bytes;
         }
+        // The segment can grow beyond it, and the node's logs need room on a small disk too.
         bytes
+            .min(usable_bytes / 2)
+            .min(self.max_bytes().saturating_sub(read(&self.catalog).used_bytes))
     }
 
     /// The disk space that `more` bytes need: two frames may wait in memory for their write.
