@@ -1,6 +1,7 @@
 """The cases of remote_s3.sh in which private content must not be readable as public blocks."""
 
 import os
+import re
 
 from harness.nodes import http_request
 from remote_nodes import KIB, MIB, REMOTE, Member, Site, eventually
@@ -37,6 +38,17 @@ def private_imports_stage_no_public_blocks(site: Site) -> None:
     (file,) = master.json("ls", root)
     assert master.run("cat", file["cid"]) == content
     assert not is_public(master, file["cid"])
+
+
+def private_imports_resume_as_private(site: Site) -> None:
+    master = site.master().up()
+    site.bucket.put("source/file", os.urandom(KIB))
+    command = ["remote", "import", f"s3://{BUCKET}/source", *site.location, "--credentials", REMOTE]
+    (name,) = re.findall(r"remote-import-\w+", master.execute(*command, "--private").stderr.decode())
+    # What an interrupted import leaves.
+    master.add(site.directory({"0": KIB}), "--private", "--name", name)
+    site.bucket.put("source/more", os.urandom(KIB))
+    assert not is_public(master, master.json(*command)["root"])
 
 
 def private_content_is_not_read_from_its_former_public_packs(site: Site) -> None:
@@ -102,6 +114,7 @@ def private_files_are_not_read_from_their_former_public_packs(site: Site) -> Non
 
 CASES = [
     private_imports_stage_no_public_blocks,
+    private_imports_resume_as_private,
     private_content_is_not_read_from_its_former_public_packs,
     private_content_is_not_read_from_an_unfinished_public_upload,
     private_content_is_not_read_from_the_packs_of_a_removed_pin,

@@ -48,8 +48,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: RemoteImportArgs) -> 
     let location = Location::parse(&args.url)?;
     let bucket = Bucket::open(session.settings(), location, &args.bucket)?;
     let client = session.client.clone().patient(PATIENCE);
-    let options = options(&client, &args, &bucket.location).await?;
-    let mut staging = Staging::load(client.clone(), &bucket.location, &options).await?;
+    let mut options = options(&client, &args, &bucket.location).await?;
+    let mut staging = Staging::load(client.clone(), &bucket.location, &mut options).await?;
 
     let progress = session.progress(format!("listing {}", args.url), None);
     let mut listing = Listing::read(&bucket).await?;

@@ -46,11 +46,12 @@ pub(super) struct Staging {
 }
 
 impl Staging {
-    /// Finds the batches of earlier imports from `location`. `target` are the options of the final pin.
+    /// Finds the batches of earlier imports from `location`. `target` are the options of the final pin; unless they
+    /// say otherwise, an import that began privately stays private.
     pub(super) async fn load(
         client: Client,
         location: &Location,
-        target: &AddOptions,
+        target: &mut AddOptions,
     ) -> Result<Self, CliError> {
         let mut metadata = unlisted();
         metadata.insert(REMOTE_KEY.to_owned(), NO_REMOTE.to_owned());
@@ -83,6 +84,9 @@ impl Staging {
                     && own.claim.copies > 0
                 {
                     return Err(staging.unreadable(error));
+                }
+                if own.private {
+                    staging.options.private = Some(*target.private.get_or_insert(true));
                 }
                 staging.batches.push(own.cid);
             }
