@@ -26,6 +26,8 @@ pub enum Bug {
     Zones,
     /// Rebalancing releases the source of a move as soon as the move has begun.
     AddFirst,
+    /// Cached blocks are never revalidated.
+    StaleCache,
 }
 
 /// The bugs of one run of one node. Clones share them.

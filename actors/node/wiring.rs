@@ -27,7 +27,7 @@ use crate::node::settings::NodeSettings;
 use crate::node::specs::{BUSY_MAILBOX, consensus_spec};
 use crate::node::stores::{Stores, first_role};
 use crate::node::world::{StartError, World};
-use crate::planted::PlantedBugs;
+use crate::planted::{Bug, PlantedBugs};
 use crate::shared::Shared;
 use crate::supervision::{ChildSpec, Strategy, SupervisorRef, SupervisorSpec, Tree};
 
@@ -73,7 +73,7 @@ pub(super) fn wire(
         &bugs,
     );
     let (cluster, part) = (part.cluster.clone(), settings.membership.as_ref().map(|_| part));
-    let cache_deps = open_cache(settings, &world, &stores, &refs, &cluster);
+    let cache_deps = open_cache(settings, &world, &stores, &refs, &cluster, bugs.clone());
     let (tiers, revalidator) = (Arc::clone(&cache_deps.tiers), cache_deps.revalidator.clone());
     let parts = Parts {
         cluster,
@@ -198,6 +198,7 @@ fn open_cache(
     stores: &Stores,
     refs: &Refs,
     cluster: &Cluster,
+    bugs: PlantedBugs,
 ) -> cache::Deps {
     let actor = refs.cache.clone();
     let wake = Box::new(move || {
@@ -215,7 +216,7 @@ fn open_cache(
             tiers: Arc::clone(&tiers),
             members: settings.membership.as_ref().map(|_| cluster.members.clone()),
             remotes: world.outside.remotes.clone(),
-            has_private: Arc::new(move || known.has_private()),
+            has_private: Arc::new(move || known.has_private() && !bugs.has(Bug::StaleCache)),
         },
         tiers,
         ipfs: refs.ipfs.clone(),

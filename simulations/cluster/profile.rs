@@ -58,6 +58,8 @@ pub enum Sabotage {
     Zones,
     /// Rebalancing removes the old replica before the new one is complete.
     AddFirst,
+    /// Caches go on serving blocks that were made private.
+    StaleCache,
 }
 
 impl Sabotage {
@@ -79,6 +81,7 @@ impl Sabotage {
             Self::GcLeases => "gc-leases",
             Self::Zones => "zones",
             Self::AddFirst => "add-first",
+            Self::StaleCache => "stale-cache",
         }
     }
 
@@ -97,6 +100,7 @@ impl Sabotage {
             Self::GcLeases => Some(Bug::GcLeases),
             Self::Zones => Some(Bug::Zones),
             Self::AddFirst => Some(Bug::AddFirst),
+            Self::StaleCache => Some(Bug::StaleCache),
             _ => None,
         }
     }
