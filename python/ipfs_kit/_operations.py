@@ -2839,7 +2839,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -2863,7 +2863,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -2936,7 +2936,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3029,7 +3029,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3042,7 +3042,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3121,7 +3121,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3134,7 +3134,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3179,7 +3179,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3205,7 +3205,7 @@ class Operations:
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
             ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
             ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``unavailable``.
+            ``still_public``, ``unavailable``.
         """
 
     @forwarded

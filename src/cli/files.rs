@@ -76,7 +76,14 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: FilesCommand) -> V
             client.run::<ops::FilesReset>(&ops::FilesResetRequest { force }).await?
         }
         FilesCommand::Private { private } => {
-            client.run::<ops::FilesPrivate>(&ops::FilesPrivateRequest { private }).await?
+            let changed =
+                client.run::<ops::FilesPrivate>(&ops::FilesPrivateRequest { private }).await?;
+            if private {
+                session.say(
+                    "what was public stays readable for 10 minutes or more; after files sync, also run ipfs-kit store gc on that node",
+                );
+            }
+            changed
         }
         FilesCommand::Write(args) => write(session, args).await?,
         FilesCommand::Mkdir { path, parents, cid_version } => {

@@ -134,18 +134,24 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
     let info = progress::shown(session, &cid, pinned).await?;
     report_dropped(session, &cid, &info.dropped);
     if info.private {
-        report_public_claims(session, &cid).await;
+        report_public_claims(session, &cid, info.still_public).await;
     }
     let is_archiving = has_no_replicas || marks::is_archived(&info.metadata);
     settle(session, info, args.wait.wait, is_archiving).await
 }
 
 /// A public claim of another name keeps the content public. The pin is committed, so a failed look is no error.
-async fn report_public_claims<W: Write>(session: &Session<W>, cid: &Cid) {
+async fn report_public_claims<W: Write>(session: &Session<W>, cid: &Cid, is_public: bool) {
     let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
-    let claims = session.client.run::<PinClaims>(&request).await.unwrap_or_default().items;
-    for own in claims.iter().filter(|it| !it.private && it.claim.source() != Source::Replaced) {
+    let mut claims = session.client.run::<PinClaims>(&request).await.unwrap_or_default().items;
+    claims.retain(|it| !it.private && it.claim.source() != Source::Replaced);
+    for own in &claims {
         session.say(&format!("{cid} is still public, because of your claim {:?}", own.claim.name));
+    }
+    if is_public && claims.is_empty() {
+        session.say(&format!(
+            "{cid} is still public, because of a claim that is not yours; an administrator sees it in ipfs-kit pin status"
+        ));
     }
 }
 

@@ -197,6 +197,7 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         dropped: Vec::new(),
         unavailable: risk(state, away, pin, (status, live)) == Some(Risk::Unavailable),
         private: spec.cid.is_private(),
+        still_public: false,
     }
 }
 

@@ -38,7 +38,7 @@ use tokio::time::Instant;
 
 use crate::deny::check_not_denied;
 use crate::pin_spec::wanted;
-use crate::private::pins::relate;
+use crate::private::pins::{is_still_public, relate};
 use crate::quotas::{limiting_leecher, measure_for_caller};
 use crate::reach::ask_member;
 use crate::refusals::not_pinned;
@@ -446,7 +446,7 @@ impl Handles<ops::PinAdd, Caller> for Context {
         if is_marked_later {
             tell_holders(self, &pin).await;
         }
-        Ok(PinInfo { dropped, ..pin })
+        Ok(PinInfo { dropped, still_public: is_still_public(self, &cid), ..pin })
     }
 }
 

@@ -137,3 +137,11 @@ pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> R
     }
     Ok(())
 }
+
+/// On a master: whether a private root has a public claim that will stay. The caller may not see that claim, but can
+/// read the content without a token.
+pub fn is_still_public(ctx: &Context, root: &Cid) -> bool {
+    let stays = |claim: &Claim| claim.source != Source::Replaced;
+    root.is_private()
+        && ctx.consensus().state.read(|state| state.claims(&root.public()).iter().any(stays))
+}

@@ -75,6 +75,10 @@ pub struct PinInfo {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "bool")]
     pub private: bool,
+    /// In the response to `pin.add` for a private pin: whether any owner's public claim keeps the same root readable.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub still_public: bool,
 }
 
 /// One owner's request to keep a root pinned.

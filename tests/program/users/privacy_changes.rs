@@ -184,6 +184,11 @@ async fn claims_are_listed_and_counted_on_both_pins_of_a_cid() {
     assert_eq!(alice.json(&["pin", "rm", &cid]).await["claims_left"], 1);
     assert_eq!(privacies(&master, &cid).await, [true]);
 
+    let make_private = ["pin", "add", &cid, "--private", "--name", "private"];
+    assert!(!alice.run(&make_private).await.stderr.contains("is still public"));
+    master.says(&["add", &path]).await;
+    assert!(alice.run(&make_private).await.stderr.contains("a claim that is not yours"));
+
     let (old, new) = (file(&place, "old"), file(&place, "new"));
     let old = root(&alice.json(&["add", &old]).await);
     let new = root(&alice.json(&["add", "--private", "--pin=false", &new]).await);

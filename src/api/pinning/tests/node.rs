@@ -172,6 +172,7 @@ impl State {
             claims.first().ok_or_else(|| Failure::new(Code::NotFound, "not pinned"))?.status;
         Ok(PinInfo {
             private: false,
+            still_public: false,
             cid: cid.clone(),
             name: String::new(),
             status,
