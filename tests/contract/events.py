@@ -58,7 +58,7 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
     users = cluster.retry(lambda: node.api.items("user.ls"))
     suffixes = {OPERATOR: ""} | {it["name"]: f"-u{it['id']}" for it in users}
     token = cluster.join_token("worker")
-    denied = deny_roots(cluster, histories, step) if step.shape == "denied" else []
+    denied = deny_roots(cluster, node, histories, step) if step.shape == "denied" else []
 
     def attempt() -> None:
         if node.api.call("status")["node"] is None:
@@ -107,10 +107,13 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         retire(cluster, node)
 
 
-def deny_roots(cluster: Cluster, histories: list[History], step: Step) -> list[str]:
+def deny_roots(cluster: Cluster, node: Node, histories: list[History], step: Step) -> list[str]:
     """Makes the cluster refuse some of the standalone node's pins."""
     grants = (it for history in histories for it in history.on_standalone.model.promised())
-    roots = sorted({it.claim.cid for it in grants if it.claim.source not in (UPLOAD, SITE)})
+    # A pin is not offered, and so not refused, if the cluster has a claim of its name already.
+    named = {(cid, claim["name"]) for cid, pin in cluster.pins().items() for claim in pin["claims"]}
+    taken = {it["cid"] for it in cluster.retry(lambda: node.api.items("pin.ls")) if (it["cid"], it["name"]) in named}
+    roots = sorted({it.claim.cid for it in grants if it.claim.source not in (UPLOAD, SITE)} - taken)
     roots = random.Random(step.node).sample(roots, min(len(roots), 16))
     for cid in roots:
         cluster.call("deny.add", rules=[f"/ipfs/{cid}"])
