@@ -4,8 +4,10 @@ IPFS peers with the same methods. All listen on loopback only, and have no boots
 from __future__ import annotations
 
 import http.client
+import itertools
 import json
 import os
+import random
 import re
 import socket
 import subprocess
@@ -22,6 +24,8 @@ if TYPE_CHECKING:
 GATEWAY_DOMAINS = ("example.com", "localhost")
 LISTEN = ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"]
 TIMEOUT_SECONDS = 60
+# Below the ephemeral range, where any outgoing connection could take a port before its node listens on it.
+PORTS = itertools.cycle(random.sample(range(24_000, 32_000), 8_000))
 
 Result = TypeVar("Result")
 
@@ -40,9 +44,16 @@ def wait_for(what: str, probe: Callable[[], Result], seconds: float = TIMEOUT_SE
     return result
 
 
+def is_free(port: int) -> bool:
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+    except OSError:
+        return False
+    return True
+
+
 def free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+    return list(itertools.islice(filter(is_free, PORTS), count))
 
 
 def free_port() -> int:
