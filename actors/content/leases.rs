@@ -1,13 +1,14 @@
-//! What keeps blocks that no pin keeps yet: imports under way, and leases of what was imported.
+//! What keeps blocks that no pin keeps yet: imports under way, and leases of what was imported or is being read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::private::public;
 use ipfs_kit_core::id;
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_store::blocks::{BlockStore, Key, Lease, LeaseError, LeaseId};
+use ipfs_kit_store::blocks::{BlockStore, Key, Lease, LeaseError, LeaseId, MAX_LEASES};
 use tokio::time::Instant;
 
 use crate::shared::Shared;
@@ -18,6 +19,11 @@ const IMPORT_LEASE: &str = "import ";
 const DIRECT_LEASE: &str = "direct ";
 /// The same for an import that asked for no pin.
 const UNPINNED_LEASE: &str = "unpinned ";
+
+/// The same for a reader, with its number before the root. It ends at a time, whatever becomes of the pin.
+const READER_LEASE: &str = "reader ";
+/// Readers leave most of the store's leases to imports.
+const READER_LEASES_MAX: usize = MAX_LEASES / 16;
 
 /// Says what the leases of some roots are good for, in their order.
 pub type LeaseJudge =
@@ -112,6 +118,38 @@ pub fn lease_present(blocks: &BlockStore, roots: &[(id::Cid, bool)]) -> Result<(
     blocks.lease_each(&wanted, None).map(drop)
 }
 
+/// Keeps what is here of a root until a time, in place of the reader's earlier lease. Durable on return.
+pub fn lease_for_reader(
+    blocks: &BlockStore,
+    root: &Cid,
+    reader: u64,
+    until_ms: u64,
+) -> Result<(), LeaseError> {
+    let (reason, leases) = (format!("{READER_LEASE}{reader} {root}"), blocks.leases());
+    if let Some(lease) = leases.iter().find(|it| it.reason == reason) {
+        return blocks.extend_lease(lease.id, Some(until_ms));
+    }
+    let count = leases.iter().filter(|it| it.reason.starts_with(READER_LEASE)).count();
+    if count >= READER_LEASES_MAX {
+        return Err(LeaseError::TooMany { leases: count, roots: count });
+    }
+    blocks.lease(&reason, &[Key::from(root)], Some(until_ms)).map(drop)
+}
+
+/// Ends the leases of a reader, under whichever key it has found the root.
+pub fn release_reader(blocks: &BlockStore, root: &Cid, reader: u64) -> Result<(), LeaseError> {
+    let mut leases = blocks.leases();
+    leases
+        .retain(|it| reader_of(it).is_some_and(|(of, key)| of == reader && public(&key) == *root));
+    blocks.release_leases(&Vec::from_iter(leases.iter().map(|it| it.id)))
+}
+
+/// The number of a lease's reader, and its root.
+pub fn reader_of(lease: &Lease) -> Option<(u64, Cid)> {
+    let (reader, root) = lease.reason.strip_prefix(READER_LEASE)?.split_once(' ')?;
+    Some((reader.parse().ok()?, root.parse().ok()?))
+}
+
 /// The root of the pin that a lease waits for.
 pub fn leased_pin(lease: &Lease) -> Option<Cid> {
     [IMPORT_LEASE, DIRECT_LEASE, UNPINNED_LEASE]
@@ -123,7 +161,7 @@ pub fn leased_pin(lease: &Lease) -> Option<Cid> {
 
 /// The CID to walk for the blocks that a lease keeps.
 pub fn leased_import(lease: &Lease) -> Option<Cid> {
-    let root = leased_pin(lease)?;
+    let root = leased_pin(lease).or_else(|| Some(reader_of(lease)?.1))?;
     let is_direct = lease.reason.starts_with(DIRECT_LEASE);
     Some(if is_direct { direct::scope(&id::Cid::from(root), true) } else { root })
 }

@@ -3835,6 +3835,17 @@ class Operations:
         """
 
     @forwarded
+    def store_lease(self, cid: str, id: int, expires_in_ms: int, *, correlation_id: str | None = None) -> Result:
+        """Keep a DAG's blocks on this node from garbage collection for a while.
+
+        Runs ``store.lease``.
+
+        :param cid: The root CID of the DAG.
+        :param id: A random number that tells this lease from others on the same root.
+        :param expires_in_ms: Milliseconds until it ends, at most a day; 0 ends it now.
+        """
+
+    @forwarded
     def store_ls(self, *, after: str | None = None, correlation_id: str | None = None) -> Result:
         """List this node's blocks (paginated).
 

@@ -6,9 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{Failure, VerifyLine};
+use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::holdings::Holdings;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::Error;
+use ipfs_kit_actors::content::leases::{lease_for_reader, release_reader};
 use ipfs_kit_actors::content::store::{CollectError, CollectNow, Remove, scrub};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
@@ -18,14 +20,15 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, CollectReport, Handles,
-    Nothing, StoreFigures,
+    Nothing, StoreFigures, StoreLeaseRequest,
 };
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, DirStat, Key, Place};
+use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, DirStat, Key, LeaseError, Place};
 use ipfs_kit_store::disk::DiskError;
 
 use crate::completeness::first_missing;
 use crate::content::{blocks_of, read_failure};
+use crate::here::keep_from_running_collection;
 use crate::private::{access, may_read};
 use crate::refusals::{busy, stopping};
 use crate::{Caller, Context, failure};
@@ -38,6 +41,8 @@ const VERIFY_BYTES: u64 = 64 << 20;
 
 /// Held roots that one piece of blocking work checks.
 const VERIFY_ROOTS: usize = 4096;
+
+const LEASE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 const PAGE_BLOCKS: usize = 4096;
 
@@ -83,6 +88,42 @@ impl Handles<ops::StoreGc, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<CollectReport, Failure> {
         let collected = self.store.ask_within(CollectNow, COLLECT_DEADLINE).await;
         collected.map_err(|error| busy(&error))?.map_err(|error| collect_failure(&error))
+    }
+}
+
+impl Handles<ops::StoreLease, Caller> for Context {
+    async fn handle(&self, request: StoreLeaseRequest, caller: Caller) -> Result<Nothing, Failure> {
+        let StoreLeaseRequest { cid, id, expires_in_ms } = request;
+        if caller.principal.user().is_some() {
+            let message = "a named user cannot take a lease, because no quota would count it";
+            return Err(
+                failure(Code::NotPermitted, message.into()).hint("pin the content with a TTL")
+            );
+        }
+        if expires_in_ms > LEASE_MS_MAX {
+            return Err(failure(Code::Usage, "a lease lasts at most a day".into()).hint("renew it"));
+        }
+        let (root, blocks) = (cid.public().to_cid(), self.blocks.clone());
+        let key = access(self, &cid, caller).key(&root);
+        if expires_in_ms > 0 && !blocks.has(key) {
+            return Err(collect_failure(&CollectError::NotHere(cid)).hint("pin it instead"));
+        }
+        let until_ms = self.clock.wall_ms() + expires_in_ms;
+        let change = move || match expires_in_ms {
+            0 => release_reader(&blocks, &root, id),
+            _ => lease_for_reader(&blocks, &key, id, until_ms),
+        };
+        let changed =
+            work(&*self.executor, WorkLane::Bulk, change).await.map_err(|_| stopping())?;
+        changed.map_err(|error| {
+            let code =
+                if matches!(error, LeaseError::TooMany { .. }) { Code::Busy } else { Code::Store };
+            failure(code, format!("cannot record the lease: {}", with_causes(&error)))
+        })?;
+        if expires_in_ms > 0 {
+            keep_from_running_collection(self, vec![(key.into(), false)]).await?;
+        }
+        Ok(Nothing {})
     }
 }
 

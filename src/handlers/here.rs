@@ -104,7 +104,15 @@ pub async fn keep_present(ctx: &Context, mut roots: Vec<(id::Cid, bool)>) -> Res
     }
     // After the lease, so that either the leader hears of it or the request fails.
     ctx.check_not_leaving()?;
-    if blocks.is_collecting() {
+    keep_from_running_collection(ctx, roots).await
+}
+
+/// For roots that were just leased, each with whether only its own block is kept.
+pub(crate) async fn keep_from_running_collection(
+    ctx: &Context,
+    roots: Vec<(id::Cid, bool)>,
+) -> Result<(), Failure> {
+    if ctx.blocks.is_collecting() {
         // It may know nothing of the leases, and asks no more once it sweeps.
         let guards = ctx.guards.clone();
         let job = move || {

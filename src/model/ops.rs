@@ -80,7 +80,7 @@ pub use claims::{
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
 pub use dag::{
     BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CollectReport, DagFigures, ScrubFigures,
-    StoreDir, StoreFigures,
+    StoreDir, StoreFigures, StoreLeaseRequest,
 };
 pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,

@@ -96,7 +96,7 @@ unary! {
         PinPush PinRecover PinRm PinSet PinSizes
         PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
         RaftLog RaftPeersShow RaftSnapshotTake RoleAdvised RoleShow RolesDecided RolesPlanned RoutingClosest
-        RoutingFindPeer RoutingFindProviders RoutingProvide StoreGc StoreLs StoreStat SwarmConnect
+        RoutingFindPeer RoutingFindProviders RoutingProvide StoreGc StoreLease StoreLs StoreStat SwarmConnect
         SwarmDisconnect SwarmPeers SwarmPing TaskCancel TaskChanges TaskCheck TaskExplain TaskForecast
         TaskItems TaskKinds TaskLogs TaskLs TaskRetry TaskRun TaskShow TaskSpecShow TaskWait TasksSubmit
         TokenCreate TokenLs TokenRevoke Whoami;

@@ -1,6 +1,7 @@
 """Uploads of files, directories, CARs and blocks. An API may refuse a shape, but must keep all that it acknowledges."""
 
 import io
+import os
 import struct
 import tarfile
 from dataclasses import replace
@@ -9,7 +10,7 @@ from urllib.parse import quote
 from dags import CHUNK_BYTES, DAG_CBOR, RAW, Dag, car, directory
 from history import Call, action
 
-from client import Query
+from client import NotFound, Query
 
 BOUNDARY = "contract-5c1e7a90d3b24f68"
 MULTIPART = f"multipart/form-data; boundary={BOUNDARY}"
@@ -139,6 +140,23 @@ def native_put(call: Call) -> None:
     with call.request() as request:
         call.grant(request, "native", dag)
         call.client.json("native", "PUT /block", query, dag.blocks[dag.root])
+
+
+@action(1, operations="store.lease")
+def store_lease(call: Call) -> None:
+    """A leased block outlasts garbage collection. A short lease on a DAG must not keep it from being freed."""
+    api = call.node.api
+    cid = api.json("native", "PUT /block", None, os.urandom(32))[0]["cid"]
+    api.call("store.lease", cid=cid, id=1, expires_in_ms=600_000)
+    try:
+        api.call("store.gc")
+        try:
+            api.call("block.stat", cid=cid)
+        except NotFound:
+            call.history.violation = f"the leased block {cid} was collected"
+    finally:
+        api.call("store.lease", cid=cid, id=1, expires_in_ms=0)
+    api.call("store.lease", cid=call.dag.cid, id=2, expires_in_ms=1000)
 
 
 @action(2, "block dag")

@@ -197,6 +197,11 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         begun => begun.map_err(|error| error.to_string())?,
     };
     let deadlines = deps.blocks.expire_unpinned(now_ms).map_err(|error| error.to_string())?;
+    // `now_ms` is in the future if a user has asked to end every grace period.
+    if let Err(error) = deps.blocks.release_passed_leases(deps.scrub.clock.wall_ms()) {
+        // A full disk must not stop the collection that frees it.
+        tracing::warn!(%error, "expired leases stay until the next collection");
+    }
     let (roots, partials) = roots(deps, |_| true);
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));

@@ -71,3 +71,29 @@ fn acknowledged_pins_outlive_power_losses_and_garbage_collection() {
         Ok(())
     });
 }
+
+#[test]
+fn a_readers_lease_outlives_its_pin_and_a_power_loss_until_it_expires() {
+    play_scene(72, async |stage| {
+        let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+        cluster.borrow_mut().start_standalone(HOST);
+        stage.pass(1000).await?;
+        let content = Content::of(stage.seed, 1);
+        let add = client::add(&cluster, &ledger, HOST, content, ops::AddOptions::default());
+        let Added::Acknowledged(cid) = stage.during(add).await? else { panic!("not added") };
+        let blocks =
+            || cluster.borrow().machine(HOST).handle().unwrap().blocks().stat().unwrap().blocks;
+        let before = blocks();
+        let lease = ops::StoreLeaseRequest { cid: cid.clone(), id: 1, expires_in_ms: 300_000 };
+        ask::<ops::StoreLease>(stage, lease).await;
+        ask::<ops::PinRm>(stage, ops::PinRmRequest::of(cid)).await;
+        cluster.borrow_mut().crash(HOST, Outage::Power);
+        cluster.borrow_mut().start_standalone(HOST);
+        for expected in [before, 0] {
+            stage.pass(200_000).await?;
+            ask::<ops::StoreGc>(stage, Nothing {}).await;
+            assert_eq!(blocks(), expected);
+        }
+        Ok(())
+    });
+}

@@ -39,6 +39,18 @@ pub struct BlockRemoved {
     pub cid: Cid,
 }
 
+/// Takes, renews or ends a lease. It fetches nothing, and makes no replicas.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StoreLeaseRequest {
+    /// The root CID of the DAG.
+    pub cid: Cid,
+    /// A random number that tells this lease from others on the same root.
+    pub id: u64,
+    /// Milliseconds until it ends, at most a day; 0 ends it now.
+    pub expires_in_ms: u64,
+}
+
 /// Statistics of a whole DAG.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DagFigures {

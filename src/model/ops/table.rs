@@ -40,10 +40,11 @@ use super::{
     PinRmRequest, PinSummary, PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo,
     PinsStatusRequest, ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest,
     RaftPeers, RaftSnapshot, ReachList, Receipt, RoleAdvice, RoleForecast, RoleHistory, RoleList,
-    RolePlan, RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo,
-    TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted,
-    TaskWaitRequest, TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest,
-    TokenCreated, TokenInfo, TokenList, TokenRequest, Unassigned, UnassignedRequest,
+    RolePlan, RoleShowRequest, StoreFigures, StoreLeaseRequest, TaskEvents, TaskEventsRequest,
+    TaskInfo, TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest,
+    TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, TimeConfirmRequest, TimeInfo,
+    TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest, Unassigned,
+    UnassignedRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;

@@ -46,7 +46,7 @@ pub struct Lease {
     pub reason: String,
     /// What the collector's marker has to walk and keep.
     pub roots: Vec<Key>,
-    /// The lease ends when the applied index has reached this; `None`: when it is released.
+    /// The lease ends at this Unix time in milliseconds; `None`: when it is released.
     pub until: Option<u64>,
 }
 
@@ -305,17 +305,17 @@ impl BlockStore {
         self.inner.heed(&leases, released)
     }
 
-    /// Ends all leases whose `until` the applied index has reached; returns how many.
+    /// Ends all leases whose `until` has passed; returns how many.
     ///
     /// # Errors
     /// The log's.
-    pub fn release_passed_leases(&self, applied_index: u64) -> Result<usize, LeaseError> {
+    pub fn release_passed_leases(&self, now_ms: u64) -> Result<usize, LeaseError> {
         let mut leases = lock(&self.inner.leases);
         let passed: Vec<_> = leases
             .table
             .leases
             .values()
-            .filter(|lease| lease.until.is_some_and(|until| until <= applied_index))
+            .filter(|lease| lease.until.is_some_and(|until| until <= now_ms))
             .map(|lease| lease.id)
             .collect();
         if !passed.is_empty() {

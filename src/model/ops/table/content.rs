@@ -59,6 +59,9 @@ macro_rules! rows {
                 /// run garbage collection now
                 StoreGc = "store.gc" [Everyone, Ipfs, Local] Pin:
                     Nothing => CollectReport, "{}";
+                /// keep a DAG's blocks on this node from garbage collection for a while
+                StoreLease = "store.lease" [Everyone, Ipfs, Local] Pin:
+                    StoreLeaseRequest => Nothing, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","id":7,"expires_in_ms":0}"#;
                 /// list this node's blocks (paginated)
                 StoreLs = "store.ls" [Everyone, Ipfs, Local] Local:
                     BlockPageRequest => BlockPage, "{}";
