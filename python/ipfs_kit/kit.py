@@ -128,6 +128,9 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
         """A file's bytes, or some of them."""
         return self._with_node(lambda node: node.cat(path, offset, length))
 
+    def _read_open(self, file: _native.File, path: str, offset: int, length: int) -> bytes:
+        return self._with_node(lambda node: node.cat(path, offset, length, file))
+
     @contextlib.contextmanager
     def stream(self, path: str, offset: int = 0, length: int | None = None) -> Iterator[Iterator[bytes]]:
         """The same, piece by piece."""
@@ -145,6 +148,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
         python: str | None = None,
         progress: bool | None = None,
         allow_pickle: bool = False,
+        reuse_process: bool = False,
         max_result_size: int | str = "256MiB",
         **options: Any,
     ) -> list[_T]:
@@ -158,6 +162,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
             ``python``. Its minor version must be the caller's.
         :param progress: Whether to draw a progress bar on standard error. Default: in a terminal or notebook.
         :param allow_pickle: Allows results other than plain data. A worker can then run code in this process.
+        :param reuse_process: Lets several files share a process, and so the state of imported modules. It is faster.
         :param max_result_size: Limit on the total size of the serialised results.
         :param options: ``label``, ``cpus``, ``memory``, ``disk``, ``time``, ``limits``, ``retries``, ``at_most_once``,
             ``lease``, ``name``, ``namespace``, ``priority``, ``keep`` and ``replicas``, as for :meth:`task_run`.
@@ -171,6 +176,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
             python=python,
             progress=progress,
             allow_pickle=allow_pickle,
+            reuse_process=reuse_process,
             max_result_size=max_result_size,
             options=options,
         )

@@ -88,6 +88,44 @@ def test_hashes_are_equal_in_all_items_and_random_numbers_are_not(kit: IPFSKit, 
     assert [len(set(column)) for column in zip(*found, strict=True)] == [1, 1, 1, 4]
 
 
+@pytest.mark.parametrize("reuse", [False, True])
+def test_a_batch_shares_an_interpreter_but_no_variables(kit: IPFSKit, tmp_path: Path, reuse: bool) -> None:
+    for number in range(200):
+        (tmp_path / f"{number:03}").write_text(str(number))
+    seen: list[str] = []
+
+    def function(path: Path) -> tuple[list[str], list[str], int, int]:
+        seen.append(path.read_text())
+        left = os.listdir()
+        Path("left").touch()
+        return seen, left, os.getppid(), os.getpid()
+
+    results = kit.map(function, f"{kit.ipfs_add(tmp_path)['cid']}/*", reuse_process=reuse)
+    assert [result[:2] for result in results] == [([str(number)], []) for number in range(200)]
+    assert len({result[2] for result in results}) < 200
+    assert (len({result[3] for result in results}) < 200) == reuse
+    with pytest.raises(IPFSError, match="(?s)/150 .*ZeroDivisionError"):
+        kit.map(lambda path: 1 / (int(path.name) - 150), f"{kit.ipfs_add(tmp_path)['cid']}/*", reuse_process=reuse)
+
+
+def test_a_reused_process_is_replaced_or_fails_like_any_other(kit: IPFSKit, root: str) -> None:
+    def forking(_: Path) -> str:
+        if os.fork() == 0:
+            return "child"
+        os.wait()
+        return "parent"
+
+    def closing(_: Path) -> None:
+        print("text")
+        sys.stdout.close()
+
+    paths = [f"{root}/single"] * 60
+    assert kit.map(forking, paths, reuse_process=True, time="20s") == ["parent"] * 60
+    assert kit.map(closing, paths, reuse_process=True) == [None] * 60
+    with pytest.raises(IPFSError, match="without returning a result"):
+        kit.map(lambda _: os._exit(0), paths, reuse_process=True)
+
+
 def test_none_results_and_progress(kit: IPFSKit, root: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert kit.map(lambda _: Path("temporary").touch(), f"{root}/0", progress=True) == [None] * 4
     assert capsys.readouterr().err.endswith("#] 4/4\n")
@@ -116,7 +154,7 @@ def test_a_malformed_result_is_an_error(kit: IPFSKit, root: str, data: bytes) ->
 
 
 def test_a_missing_result_is_an_error(kit: IPFSKit, root: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bundle, "arguments", lambda _: ["-c", "pass"])
+    monkeypatch.setattr(bundle, "arguments", lambda *_: ["-c", "pass"])
     with pytest.raises(IPFSError, match="/single .*stored none"):
         kit.map(str, f"{root}/single")
 

@@ -113,8 +113,8 @@ pub(crate) fn is_disk_full(job: &Job) -> bool {
     })
 }
 
-/// Lets the node read and remove all that the job has left. No process of the job may be alive: it could swap a file
-/// for a link.
+/// Lets the node read and remove all that the job has left. A program that waits could swap a file for a link meanwhile,
+/// which gains it nothing: it may change the mode of any of this user's files itself.
 pub(crate) fn reclaim(job: &Job) -> io::Result<Written> {
     let (mut total, output) = (Written::default(), job.folder.join(OUTPUT));
     for entry in written(job) {

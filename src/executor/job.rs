@@ -24,6 +24,13 @@ pub(crate) const AGAIN: &str = "again\n";
 /// Follows the outcome if the child waits for [`AGAIN`] instead of exiting.
 pub(crate) const WAITING: u8 = b'\n';
 
+/// Comes before [`WAITING`] if the program waits too, so that its files may still change.
+pub(crate) const PROGRAM_WAITS: u8 = b' ';
+/// Tells a native program that it may wait for the next job.
+pub(crate) const REPEAT_VARIABLE: &str = "JOB_REPEAT_FILE";
+/// The file in [`SCRATCH`] that it creates before it stops itself. A stop alone may be anybody's doing.
+pub(crate) const REPEAT_FILE: &str = ".ipfs-kit-repeat";
+
 pub(crate) type Outcome = Result<Confinement, JobFailure>;
 
 /// What does a job's work.

@@ -25,14 +25,28 @@ pub struct Pool {
     has_private_shm: OnceLock<bool>,
 }
 
-/// A confined child whose job has succeeded and left no process behind. Dropping it blocks until it is killed.
+/// A confined child whose job has succeeded. Dropping it blocks until it is killed.
 #[derive(Debug)]
 pub struct IdleChild {
     child: Child,
     job: Job,
+    has_program: bool,
 }
 
 impl IdleChild {
+    /// Makes the output final, as [`Pool::run`] leaves it. A program that waits for the next job could still change it,
+    /// so that one is killed. Otherwise the child is returned.
+    pub fn finish_output(mut self) -> Result<Option<Self>, JobFailure> {
+        if !self.has_program {
+            return Ok(Some(self));
+        }
+        self.child.end().or_worker("kill the job's processes")?;
+        let written = folder::reclaim(&self.job).or_task("read the job's files")?;
+        written.check_size(&self.job)?;
+        written.check_output(&self.job)?;
+        written.copy_linked_files(&self.job).map(|()| None)
+    }
+
     fn resume(mut self, job: &Job, until_ms: u64) -> Option<Child> {
         let request = format!("{until_ms}\n{AGAIN}");
         (self.job == *job && self.child.send(request.as_bytes()).is_ok()).then_some(self.child)
@@ -83,10 +97,12 @@ impl Pool {
         until_ms: &dyn Fn() -> u64,
         log: &mut dyn FnMut(&[u8]),
     ) -> Result<Confinement, JobFailure> {
-        self.run_after(None, job, until_ms, log).map(|(confinement, _)| confinement)
+        let (confinement, idle) = self.run_after(None, job, until_ms, log)?;
+        idle.map_or(Ok(None), IdleChild::finish_output).map(|_| confinement)
     }
 
-    /// The same in the child of the previous run, if that was of an equal job. Returns the child if it can run another.
+    /// The same in the child of the previous run, if that was of an equal job. Returns the child if it can run another;
+    /// the output is then final only after [`IdleChild::finish_output`].
     pub fn run_after(
         &self,
         previous: Option<IdleChild>,
@@ -108,7 +124,10 @@ impl Pool {
         };
         let (confinement, child) =
             Watch::new(job, child, log).finish(until_ms).map_err(in_one_line)?;
-        Ok((confinement, child.map(|child| IdleChild { child, job: job.clone() })))
+        Ok((
+            confinement,
+            child.map(|(child, has_program)| IdleChild { child, job: job.clone(), has_program }),
+        ))
     }
 
     fn hand_over(&self, job: &Job, until_ms: u64) -> Result<Child, JobFailure> {

@@ -1,5 +1,6 @@
 //! The child's side: takes one job, confines itself, does the job and reports.
 
+use std::cell::Cell;
 use std::io::{self, Write};
 use std::net::Shutdown;
 use std::os::fd::AsFd;
@@ -14,13 +15,16 @@ use std::thread;
 use ipfs_kit_model::task::job::{Confinement, JobFailure};
 use rustix::io::{Errno, retry_on_intr};
 use rustix::process::{
-    DumpableBehavior, Pid, Signal, WaitOptions, getpid, kill_process_group, set_child_subreaper,
-    set_dumpable_behavior, set_parent_process_death_signal, setsid, wait,
+    DumpableBehavior, Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group,
+    set_child_subreaper, set_dumpable_behavior, set_parent_process_death_signal, setsid, wait,
 };
 
 use crate::confine::{calls, files, kernel_settings, resources, shm};
 use crate::failure::{Blame, check_status, in_one_line, transient};
-use crate::job::{GpuAccess, Job, Outcome, PROBE, PROBE_SHM, Program, SCRATCH, WAITING, WITH_SHM};
+use crate::job::{
+    GpuAccess, Job, Outcome, PROBE, PROBE_SHM, PROGRAM_WAITS, Program, REPEAT_FILE,
+    REPEAT_VARIABLE, SCRATCH, WAITING, WITH_SHM,
+};
 use crate::kinds::{analyze, transform};
 use crate::{lease, session};
 
@@ -28,6 +32,11 @@ const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 /// Set before the job's processes are killed at the end of the lease.
 static IS_LEASE_OVER: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    /// A program that has finished its job, and has stopped itself to wait for the next.
+    static STOPPED: Cell<Option<Pid>> = const { Cell::new(None) };
+}
 
 /// The `main` of a pool's child. It must be called before any thread is started: only the calling thread, and those
 /// that it starts, are confined.
@@ -123,7 +132,10 @@ fn is_repeatable(job: &Job, confinement: Confinement) -> bool {
     job.limits.cpu_ms.is_none()
         && match job.program {
             Program::Analyze | Program::Transform => true,
-            Program::Exec { .. } => confinement.landlock,
+            // A program that waits would keep using its GPUs.
+            Program::Exec { .. } => {
+                confinement.landlock && (job.gpus.is_none() || STOPPED.get().is_none())
+            }
             Program::Wasm { .. } => false,
         }
 }
@@ -135,20 +147,25 @@ fn report(control: &mut UnixStream, job: &Job, outcome: &Outcome) -> io::Result<
         thread::park();
     }
     let is_alone = matches!(wait(WaitOptions::NOHANG), Err(Errno::CHILD));
-    let waits = is_alone && outcome.as_ref().is_ok_and(|applied| is_repeatable(job, *applied));
+    let program_waits = STOPPED.get().is_some();
+    let waits = (is_alone || program_waits)
+        && outcome.as_ref().is_ok_and(|applied| is_repeatable(job, *applied));
     let mut message = serde_json::to_vec(&outcome.clone().map_err(in_one_line))?;
+    message.extend((waits && program_waits).then_some(PROGRAM_WAITS));
     message.extend(waits.then_some(WAITING));
     let socket = waits.then(|| io::stdin().lock());
     let sent = control.write_all(&message);
+    let is_asked =
+        sent.is_ok() && socket.is_some_and(|socket| lease::await_request(socket).is_ok());
     // The node would kill what the program has left behind, but it may die first.
-    if !is_alone {
+    if !is_asked && !is_alone {
         // Ends the lease. Only the thread that watches it can find the processes.
         control.shutdown(Shutdown::Read)?;
         loop {
             thread::park();
         }
     }
-    sent.map(|()| socket.is_some_and(|socket| lease::await_request(socket).is_ok()))
+    sent.map(|()| is_asked)
 }
 
 /// Says whether Landlock applies.
@@ -178,21 +195,32 @@ fn die_with_lease() {
 
 fn exec(path: &Path, job: &Job) -> Result<(), JobFailure> {
     let scratch = job.folder.join(SCRATCH);
-    let program = Command::new(path)
-        .args(&job.args)
-        .env_clear()
-        .envs([("PATH", Path::new(PATH)), ("HOME", &scratch), ("TMPDIR", &scratch)])
-        .envs(job.gpus.iter().flat_map(gpu_variables))
-        .stdin(Stdio::null())
-        .spawn()
-        .or_task(format_args!("start {}", path.display()))?;
+    let repeat_file = scratch.join(REPEAT_FILE);
+    let program = match STOPPED.take() {
+        Some(program) => {
+            kill_process(program, Signal::CONT).map(|()| program).or_worker("resume the program")?
+        }
+        None => Command::new(path)
+            .args(&job.args)
+            .env_clear()
+            .envs([("PATH", Path::new(PATH)), ("HOME", &scratch), ("TMPDIR", &scratch)])
+            .env(REPEAT_VARIABLE, &repeat_file)
+            .envs(job.gpus.iter().flat_map(gpu_variables))
+            .stdin(Stdio::null())
+            .spawn()
+            .map(|child| Pid::from_child(&child))
+            .or_task(format_args!("start {}", path.display()))?,
+    };
     loop {
-        let ended =
-            retry_on_intr(|| wait(WaitOptions::empty())).or_worker("wait for the program")?;
-        if let Some((pid, status)) = ended
-            && pid == Pid::from_child(&program)
-        {
+        let changed =
+            retry_on_intr(|| wait(WaitOptions::UNTRACED)).or_worker("wait for the program")?;
+        let Some((_, status)) = changed.filter(|(pid, _)| *pid == program) else { continue };
+        if !status.stopped() {
             return check_status(ExitStatus::from_raw(status.as_raw()), &job.limits);
+        }
+        if std::fs::remove_file(&repeat_file).is_ok() {
+            STOPPED.set(Some(program));
+            return Ok(());
         }
     }
 }

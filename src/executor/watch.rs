@@ -12,7 +12,7 @@ use rustix::io::Errno;
 
 use crate::child::Child;
 use crate::failure::{Blame, of_signal, transient};
-use crate::job::{Job, Outcome, WAITING};
+use crate::job::{Job, Outcome, PROGRAM_WAITS, WAITING};
 use crate::lease::{GRACE, lease_clock_ms};
 use crate::meter::{Meter, TICK};
 use crate::{folder, session};
@@ -53,17 +53,20 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Also returns the child if it waits for another run.
+    /// Also returns the child if it waits for another run, and whether its program does.
     pub(crate) fn finish(
         mut self,
         until_ms: &dyn Fn() -> u64,
-    ) -> Result<(Confinement, Option<Child>), JobFailure> {
+    ) -> Result<(Confinement, Option<(Child, bool)>), JobFailure> {
         let followed = self.follow(until_ms);
-        let status = match self.is_waiting() {
+        let drained = if self.is_waiting() { self.drain_log() } else { Ok(()) };
+        // The rest of a truncated log is still in the pipe.
+        let is_reusable = self.is_waiting() && self.log_bytes_left.is_some();
+        let status = match is_reusable {
             true => ExitStatus::default(),
             false => self.child.end().or_worker("kill the job's processes")?,
         };
-        let drained = self.drain_log();
+        let drained = drained.and_then(|()| if is_reusable { Ok(()) } else { self.drain_log() });
         let reclaimed = folder::reclaim(self.job).or_task("read the job's files");
         if self.cancelled_at.is_some() {
             return Err(cancelled());
@@ -79,10 +82,11 @@ impl<'a> Watch<'a> {
         }
         let confinement = self.outcome(status)?;
         written.check_output(self.job)?;
-        written.copy_linked_files(self.job)?;
-        // The rest of a truncated log is still in the pipe.
-        let is_reusable = self.is_waiting() && self.log_bytes_left.is_some();
-        Ok((confinement, is_reusable.then_some(self.child)))
+        let has_program = is_reusable && self.report.ends_with(&[PROGRAM_WAITS, WAITING]);
+        if !has_program {
+            written.copy_linked_files(self.job)?;
+        }
+        Ok((confinement, is_reusable.then_some((self.child, has_program))))
     }
 
     fn is_waiting(&self) -> bool {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import inspect
 import io
 import marshal
@@ -21,7 +22,7 @@ from . import job
 VERSION = f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
 
 # Valid in every Python, including 2, so that the check comes before any syntax error. The hash seed, which must be
-# the same for all items, can be set only when an interpreter starts.
+# the same for all items, can be set only when an interpreter starts. The first start skips `site`, which can take long.
 _BOOTSTRAP = """\
 import os, sys
 name = sys.implementation.name if sys.version_info[0] > 2 else "python"
@@ -29,19 +30,25 @@ found = "%s %d.%d" % ((name,) + sys.version_info[:2])
 if found != "{version}":
     sys.exit("Python version mismatch: the caller runs {version} and the worker runs %s; "
              "select matching workers with python= or label=" % found)
-if os.environ.get("PYTHONHASHSEED") != "0":
-    os.execve(sys.executable, [sys.executable] + sys.orig_argv[1:], dict(os.environ, PYTHONHASHSEED="0"))
+if sys.orig_argv[-3] == "-S":
+    os.execve(sys.executable, [sys.executable] + sys.orig_argv[1:-3] + sys.orig_argv[-2:], dict(os.environ, PYTHONHASHSEED="0"))
 if sys.flags.hash_randomization:
     sys.exit("the worker's interpreter ignores PYTHONHASHSEED; start it without -E, -I and -R")
 sys.path.insert(0, os.path.abspath("inputs/{bundle}"))
 import _ipfs_kit_job
-_ipfs_kit_job.main({allow_pickle})
+_ipfs_kit_job.main({allow_pickle}, {reuse_process})
 """
 
 
-def arguments(allow_pickle: bool) -> list[str]:
+def arguments(allow_pickle: bool, reuse_process: bool) -> list[str]:
     """The interpreter's arguments."""
-    return ["-u", "-c", _BOOTSTRAP.format(version=VERSION, bundle=job.BUNDLE, allow_pickle=allow_pickle)]
+    options = {"allow_pickle": allow_pickle, "reuse_process": reuse_process}
+    return ["-u", "-S", "-c", _BOOTSTRAP.format(version=VERSION, bundle=job.BUNDLE, **options)]
+
+
+def _compiled(source: str, name: str) -> bytes:
+    """A ``.pyc`` file. Compiling on the worker would take longer than a batch of short jobs."""
+    return importlib.util.MAGIC_NUMBER + bytes(12) + marshal.dumps(compile(source, name, "exec", 0, True, 2))
 
 
 class _Pickler(cloudpickle.Pickler):
@@ -73,8 +80,8 @@ def pack(function: Callable[..., Any]) -> tuple[bytes, set[str]]:
         raise IPFSValidationError(f"cannot pickle the function: {error}", "E_USAGE", hint) from error
     with zipfile.ZipFile(packed, "w") as archive:
         archive.writestr(job.FUNCTION, pickled.getvalue())
-        archive.writestr("_ipfs_kit_job.py", inspect.getsource(job))
+        archive.writestr("_ipfs_kit_job.pyc", _compiled(inspect.getsource(job), "_ipfs_kit_job.py"))
         for file in resources.files(cloudpickle).iterdir():
             if file.name.endswith(".py"):
-                archive.writestr(f"cloudpickle/{file.name}", file.read_bytes())
+                archive.writestr(f"cloudpickle/{file.name}c", _compiled(file.read_text("utf-8"), file.name))
     return packed.getvalue(), pickler.source_files

@@ -8,13 +8,14 @@ from __future__ import annotations
 import base64
 import collections
 import contextlib
+import functools
 import json
 import os
 import pickle
 import signal
 import sys
-import traceback
-import zipfile
+import threading
+import zipimport
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -77,50 +78,97 @@ def _tag(value: Any) -> Any:
     )
 
 
-def _load(bundle: Path) -> Callable[[Path], Any]:
+def _load(pickled: bytes) -> Callable[[Path], Any]:
     try:
-        with zipfile.ZipFile(bundle) as archive:
-            return pickle.loads(archive.read(FUNCTION))
+        return pickle.loads(pickled)
     except ModuleNotFoundError as error:
         raise ModuleNotFoundError(
             f"{error}; install it on the workers, or send it with cloudpickle.register_pickle_by_value(module)"
         ) from None
 
 
-def _call(directory: Path, allow_pickle: bool) -> None:
-    bundle = directory / "inputs" / BUNDLE
-    [path] = (path for path in bundle.parent.rglob("*") if path.is_file() and path != bundle)
-    os.chdir(directory / "scratch")
-    function = _load(bundle)
-    value = function(path)
-    partial = directory / "output" / "partial"
-    partial.write_bytes(_encode(value, allow_pickle))
-    partial.rename(partial.with_name(RESULT))
+def _call(directory: str, pickled: bytes, allow_pickle: bool) -> int:
+    """Calls the function on the job's file, and returns an exit status."""
+    try:
+        files = (f"{parent}/{name}" for parent, _, names in os.walk(f"{directory}/inputs") for name in names)
+        [path] = (file for file in files if file != f"{directory}/inputs/{BUNDLE}")
+        os.chdir(f"{directory}/scratch")
+        data = _encode(_load(pickled)(Path(path)), allow_pickle)
+        with open(f"{directory}/output/partial", "wb") as file:
+            file.write(data)
+        os.rename(f"{directory}/output/partial", f"{directory}/output/{RESULT}")
+    except BaseException as error:  # noqa: BLE001 - SystemExit is a failure too.
+        import traceback
+
+        frames = error.__traceback__
+        while frames and frames.tb_frame.f_globals is globals():
+            frames = frames.tb_next
+        traceback.print_exception(type(error), error, frames, file=sys.__stderr__)
+        return 1
+    return 0
 
 
-def main(allow_pickle: bool) -> None:
+def _is_reusable(process: int) -> bool:
+    """Whether a call has left nothing behind that would disturb the next."""
+    try:
+        os.waitpid(-1, os.WNOHANG)
+    except ChildProcessError:
+        is_open = not (sys.stdout.closed or sys.stderr.closed)
+        return is_open and os.getpid() == process and threading.active_count() == 1
+    return False
+
+
+def _start(call: Callable[[], int], reuse_process: bool) -> int:
     """Calls the function in a child process, so that the job fails if the function exits with status 0."""
-    directory = Path.cwd()
-    child = os.fork()
-    if child == 0:
-        status = 1
-        try:
-            _call(directory, allow_pickle)
-            status = 0
-        except BaseException as error:  # noqa: BLE001 - SystemExit is a failure too.
-            frames = error.__traceback__
-            while frames and frames.tb_frame.f_globals is globals():
-                frames = frames.tb_next
-            traceback.print_exception(type(error), error, frames, file=sys.__stderr__)
-        finally:
-            # Threads that the function left running must not delay the job.
-            os._exit(status)
-    status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    if child := os.fork():
+        return child
+    status, process = 1, os.getpid()
+    try:
+        os.setpgid(0, 0)
+        while (status := call()) == 0 and reuse_process and _is_reusable(process):
+            signal.raise_signal(signal.SIGSTOP)
+    finally:
+        # Threads that the function left running must not delay the job.
+        os._exit(status)
+
+
+def _finish(child: int, result: str) -> bool:
+    """Waits for the result, and exits if there is none. Returns whether the child waits for the next job."""
+    while os.WIFSTOPPED(change := os.waitpid(child, os.WUNTRACED)[1]):
+        if os.path.exists(result):
+            return True
+    status = os.waitstatus_to_exitcode(change)
     if status < 0:
         # The signal decides whether the node retries the item. SIGKILL has no handler to reset.
         with contextlib.suppress(OSError):
             signal.signal(-status, signal.SIG_DFL)
         signal.raise_signal(-status)
-    if status == 0 and not (directory / "output" / RESULT).exists():
+    if status == 0 and not os.path.exists(result):
         sys.exit("the function exited the process without returning a result")
-    sys.exit(status)
+    if status == 0:
+        try:
+            os.killpg(child, 0)
+        except ProcessLookupError:
+            return False
+    # The worker kills the processes that are left.
+    os._exit(status)
+
+
+def main(allow_pickle: bool, reuse_process: bool) -> None:
+    """Runs the jobs of a batch, if the worker offers that. The function is unpickled anew for each."""
+    import cloudpickle  # noqa: F401 - every child needs it
+
+    directory, repeat = os.getcwd(), os.environ.pop("JOB_REPEAT_FILE", None)
+    pickled = zipimport.zipimporter(f"{directory}/inputs/{BUNDLE}").get_data(FUNCTION)
+    call = functools.partial(_call, directory, pickled, allow_pickle)
+    child = _start(call, reuse_process and repeat is not None)
+    while True:
+        is_waiting = _finish(child, f"{directory}/output/{RESULT}")
+        if repeat is None:
+            return
+        os.close(os.open(repeat, os.O_CREAT))
+        signal.raise_signal(signal.SIGSTOP)
+        if is_waiting:
+            os.kill(child, signal.SIGCONT)
+        else:
+            child = _start(call, reuse_process)

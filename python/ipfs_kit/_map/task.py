@@ -49,6 +49,7 @@ def run(
     python: str | None,
     progress: bool | None,
     allow_pickle: bool,
+    reuse_process: bool,
     max_result_size: int | str,
     options: dict[str, Any],
 ) -> list[Any]:
@@ -69,7 +70,8 @@ def run(
     if not each:
         return []
     packed, source_files = bundle.pack(function)
-    spec["run"] = {"kind": "exec", "program": _interpreter(kit, spec, python), "args": bundle.arguments(allow_pickle)}
+    arguments = bundle.arguments(allow_pickle, bool(reuse_process))
+    spec["run"] = {"kind": "exec", "program": _interpreter(kit, spec, python), "args": arguments}
     with (
         _pinned(kit, packed, max(PIN_TTL_MS, spec.get("results", {}).get("keep_ms", 0))) as cid,
         contextlib.closing(Progress(progress)) as bar,

@@ -48,10 +48,14 @@ impl Folder {
                 .pool
                 .run_after(previous, &job, &until_ms, &mut |bytes| control.print(bytes))?;
         drop(reserved);
-        self.idle.write(|kept| *kept = idle.filter(|_| launch.has_next));
         // A folder that can't be read is not taken for an empty one: its import says what is wrong.
         let small = SmallOutput::read(&self.path.join(OUTPUT));
         let is_in_memory = small.is_some();
+        let idle = match idle {
+            Some(idle) if !is_in_memory => idle.finish_output()?,
+            idle => idle,
+        };
+        self.idle.write(|kept| *kept = idle.filter(|_| launch.has_next));
         let output: Option<Box<dyn ImportSource>> = match small {
             Some(small) if small.is_empty() => None,
             Some(small) => Some(Box::new(small)),

@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use ipfs_kit_actors::api::{Attributes, ImportError, ImportSink, ImportSource};
+use rustix::fs::{Mode, OFlags};
 
 /// Files of a [`SmallOutput`].
 const SMALL_FILES_MAX: usize = 16;
@@ -17,15 +18,17 @@ const SMALL_BYTES_MAX: u64 = 64 << 10;
 pub(super) struct SmallOutput(Vec<(OsString, Vec<u8>)>);
 
 impl SmallOutput {
-    /// `None` if the output is anything else, or can't be read.
+    /// `None` if the output is anything else, or can't be read. It follows no link, even while the directory changes.
     pub fn read(top: &Path) -> Option<Self> {
         let (mut files, mut room_bytes) = (Vec::new(), SMALL_BYTES_MAX);
         for entry in fs::read_dir(top).ok()? {
             let entry = entry.ok().filter(|_| files.len() < SMALL_FILES_MAX)?;
-            let len = entry.metadata().ok().filter(fs::Metadata::is_file)?.len();
+            let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+            let mut file = File::from(rustix::fs::open(entry.path(), flags, Mode::empty()).ok()?);
+            let len = file.metadata().ok().filter(fs::Metadata::is_file)?.len();
             room_bytes = room_bytes.checked_sub(len)?;
             let mut bytes = vec![0; len as usize];
-            File::open(entry.path()).ok()?.read_exact(&mut bytes).ok()?;
+            file.read_exact(&mut bytes).ok()?;
             files.push((entry.file_name(), bytes));
         }
         Some(Self(files))

@@ -57,7 +57,10 @@ fn the_environment_is_clean() {
     let program = Program::Exec { path: "/usr/bin/env".into(), readable: Vec::new() };
     let case = Case::new(program, &[]).succeeds();
     let log = case.log.replace(case.job.folder.to_str().unwrap(), "JOB");
-    assert_eq!(log, "HOME=JOB/scratch\nPATH=/usr/local/bin:/usr/bin:/bin\nTMPDIR=JOB/scratch\n");
+    assert_eq!(
+        log,
+        "HOME=JOB/scratch\nJOB_REPEAT_FILE=JOB/scratch/.ipfs-kit-repeat\nPATH=/usr/local/bin:/usr/bin:/bin\nTMPDIR=JOB/scratch\n"
+    );
 }
 
 #[test]
