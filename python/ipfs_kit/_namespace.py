@@ -18,6 +18,7 @@ from ._tree import DirectoryError
 from .errors import IPFSContentNotFoundError, IPFSError, IPFSMissingBlockError, IPFSValidationError
 
 if TYPE_CHECKING:
+    from ._native import File
     from .kit import ipfs_kit
 
 #: The first component of every mutable path.
@@ -120,6 +121,9 @@ class Snapshot:
 
     def read(self, path: str, offset: int, length: int | None) -> bytes:
         return self._send(path, lambda kit, path: kit.read(path, offset, length))
+
+    def _read_open(self, file: File, path: str, offset: int, length: int) -> bytes:
+        return self._send(path, lambda kit, path: kit._read_open(file, path, offset, length))
 
     @contextlib.contextmanager
     def stream(self, path: str) -> Iterator[Iterator[bytes]]:

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeVar
 
 from . import _running, settings
+from ._native import File
 from .errors import IPFSConfigurationError, IPFSConnectionError, IPFSContentNotFoundError, IPFSMissingBlockError
 from .kit import _again, ipfs_kit
 
@@ -84,6 +85,9 @@ class Nodes:
 
     def read(self, path: str, offset: int, length: int | None) -> bytes:
         return self.first(path, lambda kit: kit.read(path, offset, length))
+
+    def _read_open(self, file: File, path: str, offset: int, length: int) -> bytes:
+        return self.first(path, lambda kit: kit._read_open(file, path, offset, length))
 
     @contextlib.contextmanager
     def stream(self, path: str) -> Iterator[Iterator[bytes]]:

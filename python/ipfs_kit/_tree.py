@@ -23,6 +23,7 @@ from .errors import (
 )
 
 if TYPE_CHECKING:
+    from ._native import File
     from .kit import ipfs_kit
 
 #: Links followed for one path, as on Linux.
@@ -43,6 +44,8 @@ class Reader(Protocol):
     def ask(self, operation: str, request: Mapping[str, Any], /) -> Any: ...
 
     def read(self, path: str, offset: int, length: int | None, /) -> bytes: ...
+
+    def _read_open(self, file: File, path: str, offset: int, length: int, /) -> bytes: ...
 
     def stream(self, path: str, /) -> contextlib.AbstractContextManager[Iterator[bytes]]: ...
 
@@ -150,12 +153,14 @@ class Tree:
         except IPFSError as error:
             return Entry(child.path, child.real_path, child.item, child.destination, error)
 
-    def read(self, path: str, offset: int, length: int | None) -> bytes:
-        """Reads a range of a file; to its end if ``length`` is ``None``."""
+    def read(self, path: str, offset: int, length: int | None, file: File | None = None) -> bytes:
+        """Reads a range of a file; to its end if ``length`` is ``None``. An open ``file`` reads ahead."""
 
         def request(real_path: str) -> bytes:
             with translated(self._missing_block):
-                return self._kit().read(real_path, offset, length)
+                if file is None or length is None:
+                    return self._kit().read(real_path, offset, length)
+                return self._kit()._read_open(file, real_path, offset, length)
 
         try:
             return self._following(path, request)[1]

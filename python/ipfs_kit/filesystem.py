@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import io
 import os
 import time
@@ -30,7 +31,7 @@ from ._writing import WritableFileSystem
 from .errors import IPFSContentNotFoundError, IPFSMissingBlockError
 from .kit import ipfs_kit
 
-#: Most bytes that a file reads ahead in one request, or buffers in memory when it is written.
+#: Bytes that a file buffers in memory when it is written, and the block size of fsspec's caches.
 BLOCK = 8 << 20
 #: Ranges with less than this between them are read as one.
 GAP = 64 << 10
@@ -282,7 +283,7 @@ class IPFSKitFile(AbstractBufferedFile):
 
     def __init__(self, fs: IPFSKitFileSystem, path: str, *args: Any, **options: Any) -> None:
         self._tree, self._real_path = fs._tree, path
-        if _namespace.is_mutable(path):
+        if _may_change(path):
             self._tree, entry = fs._read(path, lambda tree: (tree, tree.stat_file(path)))
             self._real_path, self._details, options["size"] = entry.item["cid"], entry.info(), None
         # A caller that passes the size wants no request before the first read.
@@ -291,14 +292,22 @@ class IPFSKitFile(AbstractBufferedFile):
             self._real_path, self._details = entry.real_path, entry.info()
         super().__init__(fs, path, *args, **options)
         if "cache_type" not in options:
-            self.cache = ReadAhead(self.blocksize, self._fetch_range, self.size)
+            self.cache = ReadAhead(functools.partial(self._tree.read, self._real_path), self.size)
 
     def _fetch_range(self, start: int, end: int) -> bytes:
         return self._tree.read(self._real_path, start, end - start)
 
+    def readuntil(self, char: bytes = b"\n", blocks: int | None = None) -> bytes:
+        """fsspec's default would copy a whole block for each line."""
+        return super().readuntil(char, blocks or 1024)
+
     def __reduce__(self) -> tuple[Any, ...]:
-        path = self._real_path if _namespace.is_mutable(self.path) else self.path
+        path = self._real_path if _may_change(self.path) else self.path
         return _open_again, (self.fs, path, self.blocksize, self.tell())
+
+
+def _may_change(path: str) -> bool:
+    return _namespace.is_mutable(path) or path.startswith(("ipns/", "ipns://"))
 
 
 def _read_range(tree: Tree, path: str, start: int | None, end: int | None) -> bytes:

@@ -33,12 +33,9 @@ impl Download {
     }
 }
 
-/// All that comes, with room for `expected` bytes from the start.
-pub async fn collect(
-    mut download: ipfs_kit_client::Download,
-    expected: Option<u64>,
-) -> Result<Vec<u8>, Error> {
-    let len = download.len_bytes().or(expected).and_then(|len| usize::try_from(len).ok());
+/// All that comes.
+pub async fn collect(mut download: ipfs_kit_client::Download) -> Result<Vec<u8>, Error> {
+    let len = download.len_bytes().and_then(|len| usize::try_from(len).ok());
     // A node that promises too much is not believed in advance.
     let mut bytes = Vec::with_capacity(len.unwrap_or_default().min(ROOM_BYTES_MAX));
     while let Some(piece) = download.next().await? {

@@ -7,6 +7,7 @@ use pyo3::prelude::*;
 
 mod download;
 mod error;
+mod file;
 mod node;
 mod process;
 
@@ -17,6 +18,8 @@ mod _native {
     use super::download::Download;
     #[pymodule_export]
     use super::error::NodeError;
+    #[pymodule_export]
+    use super::file::File;
     #[pymodule_export]
     use super::node::{Hold, Node};
     use pyo3::pyfunction;

@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use crate::download::{Download, collect};
 use crate::error::{no_request, raised};
+use crate::file::{File, read_range};
 use crate::process::{Own, wait, wait_telling};
 
 /// The node of a folder, or at an address. Nothing is sent before the first request.
@@ -103,20 +104,28 @@ impl Node {
         serde_json::to_string(&added).map_err(|error| no_request(&error))
     }
 
-    /// A file's bytes.
-    #[pyo3(signature = (path, offset=0, length=None))]
+    /// A file's bytes. With `file`, they pass through its read-ahead.
+    #[pyo3(signature = (path, offset=0, length=None, file=None))]
     fn cat<'py>(
         &self,
         py: Python<'py>,
         path: &str,
         offset: u64,
         length: Option<u64>,
+        file: Option<&File>,
     ) -> PyResult<Bound<'py, PyBytes>> {
         let client = self.client()?;
-        let range = ByteRange { offset, length };
-        let read = async { collect(client.cat(path, range).await?, length).await };
-        let bytes = wait(py, read)?;
-        Ok(PyBytes::new(py, &bytes))
+        match (file, length) {
+            (Some(file), _) => file.read(py, &client, path, offset, length),
+            (None, Some(length)) => {
+                read_range(py, &client, path, offset..offset.saturating_add(length))
+            }
+            (None, None) => {
+                let range = ByteRange { offset, length };
+                let bytes = wait(py, async { collect(client.cat(path, range).await?).await })?;
+                Ok(PyBytes::new(py, &bytes))
+            }
+        }
     }
 
     /// The same, as they come.
@@ -138,9 +147,8 @@ impl Node {
         let TablePageRequest { table, query } =
             serde_json::from_str(request).map_err(|error| no_request(&error))?;
         let client = self.client()?;
-        let read = async {
-            collect(client.table(table, &query, TableOutput::default()).await?, None).await
-        };
+        let read =
+            async { collect(client.table(table, &query, TableOutput::default()).await?).await };
         Ok(PyBytes::new(py, &wait(py, read)?))
     }
 

@@ -6,7 +6,6 @@ import contextlib
 import multiprocessing
 import os
 import pickle
-import random
 import uuid
 from pathlib import Path
 from typing import Any
@@ -16,7 +15,6 @@ import pytest
 from ipfs_kit import IPFSError, ipfs_kit
 from ipfs_kit._draft import Draft
 from ipfs_kit._namespace import Namespace
-from ipfs_kit._readahead import FIRST_WINDOW, ReadAhead
 from ipfs_kit.errors import IPFSConnectionError, IPFSMissingBlockError
 from ipfs_kit.filesystem import IPFSKitFileSystem
 
@@ -271,23 +269,6 @@ def test_libraries_write_and_see_overwrites(fs: IPFSKitFileSystem, top: str) -> 
         array = zarr.create_array(f"ipfskit://{top}/z", shape=4, chunks=2, dtype="i4", overwrite=True)
         array[value * 2 - 2 : value * 2] = value
     assert list(zarr.open_array(f"ipfskit://{top}/z", mode="r")[:]) == [0, 0, 2, 2]
-
-
-def test_read_ahead_grows_only_while_reads_are_sequential() -> None:
-    data, block = os.urandom(1 << 20), 4 * FIRST_WINDOW
-    fetched: list[int] = []
-
-    def fetch(start: int, end: int) -> bytes:
-        fetched.append(end - start)
-        return data[start:end]
-
-    cache = ReadAhead(block, fetch, len(data))
-    assert b"".join(cache._fetch(at, at + 1000) for at in range(0, len(data), 1000)) == data
-    assert sum(fetched) == len(data) and len(fetched) == len(data) // block + 1
-    fetched.clear()
-    for at in random.Random(1).sample(range(0, len(data), 2 * FIRST_WINDOW), 20):
-        assert cache._fetch(at, at + 10) == data[at : at + 10]
-    assert set(fetched) == {FIRST_WINDOW}
 
 
 def test_rmdir_keeps_a_file_that_is_written_after_its_check(

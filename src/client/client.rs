@@ -132,6 +132,11 @@ impl Client {
         self.link.address()
     }
 
+    /// Whether the node is known to run on this machine.
+    pub(crate) fn is_local(&self) -> bool {
+        self.is_local
+    }
+
     /// The same, but a call is tried again for that long while its failure says that this may help: nobody leads just now,
     /// or the node is being started. Where no node is, nothing is waited for.
     #[must_use]

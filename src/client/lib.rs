@@ -23,6 +23,7 @@ pub mod login;
 pub mod open_folder;
 pub mod pipe;
 pub mod proof;
+pub mod reading;
 mod request;
 pub mod socket;
 pub mod sse;

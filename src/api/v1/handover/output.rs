@@ -1,5 +1,6 @@
 //! Outputs on their way through a socket: the node writes a download where its client would.
 
+use std::fs::File;
 use std::io::{self, Write};
 
 use bytes::Bytes;
@@ -25,8 +26,19 @@ impl HandedFiles {
         self,
         mut bytes: impl Stream<Item = Result<Bytes, Failure>> + Unpin,
     ) -> Result<u64, Failure> {
+        let received = tokio::task::spawn_blocking(move || self.output()).await;
+        let mut output = received.map_err(io::Error::other).flatten().map_err(unwritable)?;
+        // Only memory has seals. Writing to it never waits, and a chunk is still in this core's cache.
+        if rustix::fs::fcntl_get_seals(&output).is_ok() {
+            let mut written = 0;
+            while let Some(chunk) = bytes.next().await.transpose()? {
+                output.write_all(&chunk).map_err(unwritable)?;
+                written += chunk.len() as u64;
+            }
+            return Ok(written);
+        }
         let (chunks, waiting) = mpsc::channel(CHUNKS_MAX);
-        let writing = tokio::task::spawn_blocking(move || self.write(waiting));
+        let writing = tokio::task::spawn_blocking(move || write(output, waiting));
         let mut fetched = Ok(());
         while let Some(chunk) = bytes.next().await {
             let sent = match chunk {
@@ -44,24 +56,28 @@ impl HandedFiles {
         drop(chunks);
         let written = writing.await.map_err(io::Error::other).flatten();
         fetched?;
-        written.map_err(|error| unwritable(&error))
+        written.map_err(unwritable)
     }
 
-    fn write(self, mut chunks: mpsc::Receiver<Bytes>) -> io::Result<u64> {
-        let (mut output, _) = self.receive()?;
+    fn output(self) -> io::Result<File> {
+        let (output, _) = self.receive()?;
         if !never_waits(&output)? {
             return Err(io::Error::other("the passed descriptor is not a file"));
         }
-        let mut written = 0;
-        while let Some(chunk) = chunks.blocking_recv() {
-            output.write_all(&chunk)?;
-            written += chunk.len() as u64;
-        }
-        Ok(written)
+        Ok(output)
     }
 }
 
-fn unwritable(error: &io::Error) -> Failure {
+fn write(mut output: File, mut chunks: mpsc::Receiver<Bytes>) -> io::Result<u64> {
+    let mut written = 0;
+    while let Some(chunk) = chunks.blocking_recv() {
+        output.write_all(&chunk)?;
+        written += chunk.len() as u64;
+    }
+    Ok(written)
+}
+
+fn unwritable(error: io::Error) -> Failure {
     Failure::new(Code::Io, format!("cannot write to the output: {error}"))
         .hint("free up space there, or choose another destination")
 }
