@@ -18,6 +18,7 @@ mod import;
 mod index;
 mod keys;
 mod local;
+mod mount;
 mod mutable;
 mod nodes;
 mod pins;
@@ -53,6 +54,7 @@ pub use import::{ImportClusterArgs, ImportCommand, ImportKuboArgs};
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, ContextCommand, HelpArgs};
+pub use mount::MountArgs;
 pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{
@@ -132,6 +134,8 @@ pub enum ClientCommand {
     Cat(CatArgs),
     /// List a directory
     Ls(LsArgs),
+    /// Show content as a read-only file system, until Ctrl-C
+    Mount(MountArgs),
     /// List the links of a block or a DAG
     Refs(RefsArgs),
     /// Edit a directory tree that all members share

@@ -11,7 +11,6 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::os::fd::AsFd;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::Parser;
 use ipfs_kit_adapters::process::keep_secrets;
@@ -65,6 +64,7 @@ pub mod local_cluster;
 mod local_rows;
 mod log;
 mod members;
+mod mount;
 mod moves;
 mod names;
 mod nodes;
@@ -154,11 +154,15 @@ pub fn run_client<W: Write>(
         .build()
         .map_err(|error| CliError::new(Code::Internal, "cannot start").because(&error))?;
     runtime.block_on(async {
+        if let ClientCommand::Mount(args) = command {
+            // A signal is how it ends, and it must then release its content.
+            return mount::run(&mut Session::open(globals, output)?, args).await;
+        }
         let stopped = StopSignals::new()?.watch(globals.output);
         tokio::select! {
             biased;
             signal = stopped => Err(signal.error().into()),
-            () = deadline(globals.timeout) => Err(too_late().into()),
+            late = signals::timeout(globals.timeout) => Err(late.into()),
             result = run_verb(globals, output, command) => result,
         }
     })
@@ -251,23 +255,12 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         | ClientCommand::Version
         | ClientCommand::Doctor
         | ClientCommand::Import(_)
+        | ClientCommand::Mount(_)
         | ClientCommand::Stop
         | ClientCommand::Completions { .. }
         | ClientCommand::Man { .. }
         | ClientCommand::Help(_) => unreachable!("they ran before a node was looked for"),
     }
-}
-
-async fn deadline(timeout: Option<Duration>) {
-    match timeout {
-        Some(timeout) => tokio::time::sleep(timeout).await,
-        None => std::future::pending().await,
-    }
-}
-
-fn too_late() -> CliError {
-    CliError::new(Code::Timeout, "not finished within --timeout; the operation may still complete")
-        .hint("check with ipfs-kit status, or increase --timeout")
 }
 
 #[cfg(test)]

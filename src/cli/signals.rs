@@ -106,6 +106,16 @@ impl StopSignals {
     }
 }
 
+/// Waits until `--timeout` has passed, if there is one, and returns the failure of the command.
+pub(crate) async fn timeout(timeout: Option<Duration>) -> CliError {
+    match timeout {
+        Some(timeout) => tokio::time::sleep(timeout).await,
+        None => std::future::pending().await,
+    }
+    CliError::new(Code::Timeout, "not finished within --timeout; the operation may still complete")
+        .hint("check with ipfs-kit status, or increase --timeout")
+}
+
 /// Whether a process ignores a signal, from its `/proc/PID/status`.
 fn is_ignored(status: &str, signal: StopSignal) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

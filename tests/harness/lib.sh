@@ -82,6 +82,14 @@ need_mount_namespace() {
   "${isolation[@]}" mount -t tmpfs probe "$repository" 2>/dev/null || skip "needs a mount namespace"
 }
 
+# The same, with what it takes to mount FUSE file systems there.
+need_fuse() {
+  PATH=$PATH:/usr/sbin:/sbin
+  need_command ip
+  need_mount_namespace
+  [ -r /dev/fuse ] && [ -w /dev/fuse ] || skip "needs /dev/fuse"
+}
+
 # Builds the release binary, and prints its path.
 release_binary() (
   cd "$repository" && cargo build --quiet --release --bin ipfs-kit &&

@@ -1,4 +1,4 @@
-"""The cluster and the data that python_loader.sh and benches/python_loader.sh share."""
+"""The cluster and the data that python_loader.sh, mount.sh and benches/data_sets.sh share."""
 
 import io
 import os
@@ -15,7 +15,7 @@ from ipfs_kit import ipfs_kit
 class Member(IpfsKit):
     """A node of the cluster that is not an IPFS peer."""
 
-    def up(self):
+    def up(self) -> "Member":
         super().up()
         wait_for("the node has the cluster's state", lambda: self.json("status")["view"])
         return self

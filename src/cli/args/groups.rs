@@ -5,7 +5,7 @@ use clap::Command;
 /// A test checks that each command is here once.
 pub(super) const GROUPS: [(&str, &str); 8] = [
     ("Run a node", "init up stop config demo import"),
-    ("Add and read content", "add get cat ls files pin index task"),
+    ("Add and read content", "add get cat ls mount files pin index task"),
     ("Publish", "publish site share name key deny"),
     ("Manage the cluster", "context node role cluster remote user private api whoami"),
     ("Monitor", "status top dashboard doctor alerts events audit actors"),
