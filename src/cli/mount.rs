@@ -40,13 +40,9 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: MountArgs) -> VerbRes
     };
     let result = serve(session, &args, snapshot.as_ref(), protection.as_ref(), &mut signals).await;
     if let Some(protection) = protection {
-        let is_released = tokio::select! {
-            biased;
-            released = protection.release() => released.is_ok(),
-            _ = signals.received() => false,
-            () = tokio::time::sleep(RELEASE_WITHIN) => false,
-        };
-        if !is_released {
+        // Not ended by another signal: `timeout` and `sudo` send two.
+        let released = tokio::time::timeout(RELEASE_WITHIN, protection.release()).await;
+        if !matches!(released, Ok(Ok(()))) {
             say(
                 "warning: the node could not be told to release the content; it does so within a day",
             );
