@@ -19,7 +19,7 @@ from ..kit import ipfs_kit
 REQUEST_BYTES_MAX = 8 << 20
 #: Seconds before each repetition of a request that failed with a transient error.
 RETRY_DELAYS = (0.1, 0.5, 2.0)
-THREADS = 4
+THREADS = 8
 
 T = TypeVar("T")
 
