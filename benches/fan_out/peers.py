@@ -49,7 +49,9 @@ def analyze(path: str, inputs: str, output: str) -> None:
 
 
 @contextlib.contextmanager
-def ray_cluster(inputs: str, directory: Path) -> Iterator[Callable[[list[str], str], object]]:
+def ray_cluster(
+    inputs: str, directory: Path, function: Callable[..., object] = analyze
+) -> Iterator[Callable[[list[str], str], object]]:
     # The second variable keeps Ray on 127.0.0.1, instead of looking for a route to a public address.
     os.environ.update(RAY_USAGE_STATS_ENABLED="0", RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0")
     # Without this file in its home directory, Ray queries cloud metadata services even if statistics are off.
@@ -66,7 +68,7 @@ def ray_cluster(inputs: str, directory: Path) -> Iterator[Callable[[list[str], s
         _node_ip_address="127.0.0.1",
         _temp_dir=str(directory),
     ):
-        task = ray.remote(analyze)
+        task = ray.remote(function)
         yield lambda paths, output: ray.get([task.remote(path, inputs, output) for path in paths])
 
 
