@@ -218,7 +218,8 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["filestore"], "content is always copied into the block store"),
     (&["key/export"], "use `ipfs-kit key export`"),
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),
-    (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
+    (&["mount"], "run `ipfs-kit mount`, which is a client"),
+    (&["p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
     (
         &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
         "the setting `ipfs.announce` chooses what is announced",
