@@ -46,7 +46,10 @@ pub trait JobFolder: Send + Sync {
     /// name is taken, the error is [`io::ErrorKind::AlreadyExists`].
     fn put(&self, path: &[Vec<u8>], part: InputPart) -> io::Result<()>;
 
-    /// Empties it for the next job of its batch, and says whether that job can use it. Blocks.
+    /// Marks the inputs so far as those of every job of its batch. Blocks.
+    fn share_inputs(&self) -> io::Result<()>;
+
+    /// Removes all but the shared inputs, and says whether the next job of its batch can use it. Blocks.
     fn recycle(&self) -> bool;
 
     /// Runs a program for as long as `control` lets it, and ends when nothing of it runs any more.

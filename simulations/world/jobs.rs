@@ -138,6 +138,10 @@ impl JobFolder for Folder {
         Ok(())
     }
 
+    fn share_inputs(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     fn recycle(&self) -> bool {
         true
     }

@@ -146,6 +146,7 @@ impl Jobs for ChildJobs {
             path,
             idle: Default::default(),
             input: Default::default(),
+            shared: Default::default(),
             programs: Arc::clone(&self.programs),
             executor: Arc::clone(&self.executor),
         };

@@ -29,6 +29,7 @@ mod walk;
 mod watch;
 
 pub use failure::{Limit, check_exit_code};
+pub use folder::inputs_fingerprint;
 pub use job::{GpuAccess, INPUTS, Job, OUTPUT, Program, SCRATCH};
 pub use kinds::check_args;
 pub use lease::lease_clock_ms;

@@ -161,7 +161,7 @@ async fn attempt(
     let output = if runs_in_child(step) {
         let fetch = async {
             let launch = launch(ctx, &job.work, step).await.map_err(classed)?;
-            Ok((launch, fill_folder(ctx, job, None, None).await?.0))
+            Ok((launch, fill_folder(ctx, job, None, None).await?.0.folder))
         };
         let fetched = stage(job, ("fetching the inputs", spec.timeouts.start_ms), fetch).await;
         let (launch, folder) = fetched?;

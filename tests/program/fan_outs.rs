@@ -1,5 +1,7 @@
 //! Fan-outs in batches, and GPUs, with real child processes.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::harness::{Node, Place, collect_garbage};
@@ -53,6 +55,28 @@ async fn the_result_directory_equals_an_import_of_the_outputs_and_keeps_them() {
     let listed = master.json(&["task", "result", "1"]).await;
     assert_eq!(output(&master, &listed[41], "seen").await, "inputs/41\n");
     assert_eq!(listed.as_array().unwrap().len(), FILES);
+}
+
+#[tokio::test]
+async fn a_batch_writes_its_shared_inputs_once_unless_an_item_changes_them() {
+    let place = Place::new();
+    let (master, _worker, tables) = cluster(&place).await;
+    let root = numbers(&place, &master).await;
+    let script = "{ echo $PWD; stat -c '%i %y' inputs/model/more/b.csv; echo inputs/* inputs/*/more/*; \
+                  stat -c %A inputs/model/more/b.csv | cut -c 2-4; } >output/seen; \
+                  case $(cat inputs/??) in ?5) chmod 700 inputs/model/more/b.csv;; esac";
+    let model = format!("model={tables}");
+    let args = ["--input", &model, "--each", &root, "exec", "sh", "--", "-c", script];
+    let task = run(&master, &args).await;
+    let mut versions = BTreeMap::new();
+    for number in 0..FILES {
+        let seen = output(&master, &task, &format!("{number:02}/seen")).await;
+        let seen = Vec::from_iter(seen.lines().map(str::to_owned));
+        let inputs = format!("inputs/{number:02} inputs/model inputs/model/more/b.csv");
+        assert_eq!(seen[2..], [inputs, "rw-".to_owned()]);
+        assert_eq!(versions.entry(seen[0].clone()).or_insert(seen[1].clone()), &seen[1]);
+    }
+    assert!(versions.len() < FILES, "no directory served two items");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! One job's folder.
 
-use std::ffi::OsStr;
+use std::collections::BTreeSet;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
@@ -18,7 +19,7 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_client::open_folder::OpenFolder;
 use ipfs_kit_content::name;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
-use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH};
+use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH, inputs_fingerprint};
 
 use super::output::{self, SmallOutput};
 use super::programs::Programs;
@@ -29,6 +30,8 @@ pub(super) struct Folder {
     pub idle: Shared<Option<IdleChild>>,
     /// The path of the only input, if it came with a launch.
     pub input: Shared<Option<Vec<Vec<u8>>>>,
+    /// The names and the fingerprint of the inputs that all jobs of its batch have.
+    pub shared: Shared<Option<(BTreeSet<OsString>, u64)>>,
     pub programs: Arc<Programs>,
     pub executor: Arc<dyn Executor>,
 }
@@ -64,10 +67,21 @@ impl Folder {
         Ok(Ran { confinement, output, is_in_memory })
     }
 
-    /// Empties these directories, if there is a child to use them. They stay, because its rights are tied to them.
-    fn clear(&self, names: &[&str]) -> bool {
+    /// Empties what a job writes to, if there is a child to use it. The directories stay, because its rights are tied to them.
+    fn clear_outputs(&self) -> bool {
         self.idle.read(Option::is_some)
-            && names.iter().all(|name| empty(&self.path.join(name)).is_ok())
+            && [OUTPUT, SCRATCH].iter().all(|name| empty(&self.path.join(name)).is_ok())
+    }
+
+    /// Removes the last job's own input, and says whether the shared ones are as they were.
+    fn reset_inputs(&self) -> io::Result<bool> {
+        let inputs = OpenFolder::from(File::open(self.path.join(INPUTS))?);
+        self.shared.read(|shared| {
+            let Some((names, fingerprint)) = shared else { return inputs.clear().map(|()| true) };
+            let mut own = inputs.entries()?.into_iter().filter(|(name, _)| !names.contains(name));
+            own.try_for_each(|(name, _)| inputs.remove(&name))?;
+            Ok(inputs_fingerprint(&self.path)? == *fingerprint)
+        })
     }
 
     fn replace_input(&self, file: &InputFile) -> io::Result<()> {
@@ -76,7 +90,7 @@ impl Folder {
         let is_sibling = |old: &Vec<_>| old.iter().rev().skip(1).eq(file.path.iter().rev().skip(1));
         let is_clear = match self.input.write(Option::take).filter(is_sibling) {
             Some(old) => {
-                self.clear(&[OUTPUT, SCRATCH])
+                self.clear_outputs()
                     && fs::remove_file(inputs.join(OsStr::from_bytes(&old.join(&b'/')))).is_ok()
             }
             None => self.recycle(),
@@ -98,9 +112,16 @@ impl JobFolder for Folder {
         put(self.path.join(INPUTS), path, part)
     }
 
+    fn share_inputs(&self) -> io::Result<()> {
+        let names = fs::read_dir(self.path.join(INPUTS))?.map(|entry| Ok(entry?.file_name()));
+        let shared = (names.collect::<io::Result<_>>()?, inputs_fingerprint(&self.path)?);
+        self.shared.write(|kept| *kept = Some(shared));
+        Ok(())
+    }
+
     fn recycle(&self) -> bool {
         self.input.write(Option::take);
-        self.clear(&[INPUTS, OUTPUT, SCRATCH])
+        self.clear_outputs() && self.reset_inputs().unwrap_or(false)
     }
 
     fn run(

@@ -74,10 +74,11 @@ fn is_executable(attributes: Attributes) -> bool {
 }
 
 /// A folder that is being filled.
-struct Filling<'a> {
+#[derive(Clone)]
+pub(crate) struct Filling<'a> {
     ctx: &'a Context,
     caller: Caller,
-    folder: Arc<dyn JobFolder>,
+    pub folder: Arc<dyn JobFolder>,
     room_bytes: u64,
 }
 
@@ -134,43 +135,47 @@ pub(crate) async fn inputs(
     Ok(named)
 }
 
-/// A folder with a job's inputs in it: that of the previous job of its batch, or a new one. A small file that
-/// is the only input may be left for the launch.
-pub(crate) async fn fill_folder(
-    ctx: &Context,
+/// A folder with a job's inputs in it: that of the previous job of its batch, which has the shared inputs already, or a
+/// new one. A small file that is the only input may be left for the launch.
+pub(crate) async fn fill_folder<'a>(
+    ctx: &'a Context,
     job: &Job,
     own: Option<OwnInput>,
-    previous: Option<Arc<dyn JobFolder>>,
-) -> Result<(Arc<dyn JobFolder>, Option<InputFile>), JobFailure> {
-    let mut inputs = inputs(ctx, job, own.as_ref()).await?;
-    let (mut room_bytes, mut file) = (job.work.spec.limits.disk_bytes, None);
-    let small = own.and_then(|own| single_block_file(own.cid.to_cid(), own.block?));
-    if let Some((bytes, attributes)) = small
-        && let Some((name, _)) = inputs.pop()
-    {
-        let path = path_of(&name)?;
-        take_room(&mut room_bytes, bytes.len() as u64)?;
-        file = Some(InputFile { path, bytes, is_executable: is_executable(attributes) });
-        if let Some(folder) = previous.as_ref().filter(|_| inputs.is_empty()) {
-            return Ok((Arc::clone(folder), file));
+    previous: Option<Filling<'a>>,
+) -> Result<(Filling<'a>, Option<InputFile>), JobFailure> {
+    let mut shared = inputs(ctx, job, own.as_ref()).await?;
+    let Some((own, (name, content))) = own.and_then(|own| Some((own, shared.pop()?))) else {
+        return Ok((Filling::open(ctx, job, &shared).await?, None));
+    };
+    let path = path_of(&name)?;
+    let small = own.block.and_then(|block| single_block_file(own.cid.to_cid(), block));
+    let file = small.map(|(bytes, it)| InputFile { path, bytes, is_executable: is_executable(it) });
+    if let (Some(previous), Some(file), []) = (&previous, &file, &shared[..]) {
+        take_room(&mut { previous.room_bytes }, file.bytes.len() as u64)?;
+        return Ok((previous.clone(), Some(file.clone())));
+    }
+    let folder = previous.as_ref().map(|previous| Arc::clone(&previous.folder));
+    let is_reusable = on_disk(ctx, move || Ok(folder.is_some_and(|it| it.recycle()))).await?;
+    let with_shared = match previous.filter(|_| is_reusable) {
+        Some(previous) => previous,
+        None => {
+            let new = Filling::open(ctx, job, &shared).await?;
+            if !shared.is_empty() {
+                let folder = Arc::clone(&new.folder);
+                on_disk(ctx, move || folder.share_inputs()).await?;
+            }
+            new
         }
-    }
-    let (jobs, lease) = (Arc::clone(&ctx.jobs), job.work.lease);
-    let open = move || {
-        let folder = previous.filter(|it| it.recycle()).map_or_else(|| jobs.folder(lease), Ok)?;
-        file.iter().try_for_each(|file| file.put(&*folder))?;
-        Ok(folder)
     };
-    let mut filling = Filling {
-        ctx,
-        caller: job_caller(ctx, &job.work),
-        folder: on_disk(ctx, open).await?,
-        room_bytes,
-    };
-    for (name, path) in inputs {
-        filling.add(&name, &path).boxed().await?;
+    let mut filling = with_shared.clone();
+    match file {
+        Some(file) => {
+            take_room(&mut filling.room_bytes, file.bytes.len() as u64)?;
+            on_disk(ctx, move || file.put(&*filling.folder)).await?;
+        }
+        None => filling.add(&name, &content).boxed().await?,
     }
-    Ok((filling.folder, None))
+    Ok((with_shared, None))
 }
 
 async fn on_disk<T: Send + 'static>(
@@ -181,7 +186,21 @@ async fn on_disk<T: Send + 'static>(
     done.map_err(|error| input_failure(&error))
 }
 
-impl Filling<'_> {
+impl<'a> Filling<'a> {
+    async fn open(ctx: &'a Context, job: &Job, inputs: &[Named]) -> Result<Self, JobFailure> {
+        let (jobs, lease) = (Arc::clone(&ctx.jobs), job.work.lease);
+        let mut filling = Self {
+            ctx,
+            caller: job_caller(ctx, &job.work),
+            folder: on_disk(ctx, move || jobs.folder(lease)).await?,
+            room_bytes: job.work.spec.limits.disk_bytes,
+        };
+        for (name, path) in inputs {
+            filling.add(name, path).boxed().await?;
+        }
+        Ok(filling)
+    }
+
     async fn add(&mut self, name: &str, content: &str) -> Result<(), JobFailure> {
         let top = path_of(name)?;
         let mut walk = walk_tree(self.ctx, content, self.caller).await.map_err(classed)?;

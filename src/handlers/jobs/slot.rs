@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use ipfs_kit_actors::ports::jobs::{JobControl, JobFolder, Launch};
+use ipfs_kit_actors::ports::jobs::{JobControl, Launch};
 use ipfs_kit_actors::tasks::runner::{BatchJob, Job};
 use ipfs_kit_core::id::{Cid, ParsedCid};
 use ipfs_kit_core::task::LeaseId;
@@ -14,7 +14,7 @@ use ipfs_kit_core::task::job::JobFailure;
 use crate::Context;
 use crate::content::{blocks_of, read_failure};
 use crate::jobs::in_node::run_in_node;
-use crate::jobs::inputs::{OwnInput, fill_folder, users};
+use crate::jobs::inputs::{Filling, OwnInput, fill_folder, users};
 use crate::jobs::outputs::{Finished, import_result};
 use crate::jobs::{Output, classed, job_caller, launch, runs_in_child, stage, stopped};
 use crate::small_files::cached_list;
@@ -30,7 +30,7 @@ pub(crate) struct Slot<'a> {
     rest: &'a [(LeaseId, JobControl)],
     launch: Option<Launch>,
     /// That of the previous item, if it succeeded.
-    folder: Option<Arc<dyn JobFolder>>,
+    folder: Option<Filling<'a>>,
     blocks: BTreeMap<ParsedCid, Bytes>,
 }
 
@@ -65,12 +65,13 @@ impl<'a> Slot<'a> {
             let input = self.input().await?;
             Ok((launch, fill_folder(ctx, job, Some(input), self.folder.take()).await?))
         };
-        let (launch, (folder, input)) =
+        let (launch, (filled, input)) =
             stage(job, ("fetching the inputs", spec.timeouts.start_ms), fetch).await?;
         if !job.control.may_run() {
             return Err(stopped());
         }
-        (self.launch, self.folder) = (Some(launch.clone()), Some(Arc::clone(&folder)));
+        let folder = Arc::clone(&filled.folder);
+        (self.launch, self.folder) = (Some(launch.clone()), Some(filled));
         let launch =
             Launch { lease: job.work.lease, input, has_next: self.rest.len() > 1, ..launch };
         let ran = folder.run(launch, job.control.clone()).await?;
