@@ -60,7 +60,8 @@ def test_every_process_reads_through_the_open_kits(client: Client, root: str) ->
     frame = dask.dataframe.read_parquet(f"ipfskit://{root}", filters=[("group", "==", 1)])
     processes = set()
     for worker in client.scheduler_info()["workers"]:
-        parts = frame.map_partitions(lambda part: part.assign(process=os.getpid()))
+        # The address makes the keys differ. Otherwise the scheduler may still have the previous worker's results.
+        parts = frame.map_partitions(lambda part, _: part.assign(process=os.getpid()), worker)
         read = client.compute(parts, workers=[worker], allow_other_workers=False).result()
         assert sorted(read["n"]) == list(TABLE["n"][TABLE["group"] == 1])
         processes |= set(read["process"])
