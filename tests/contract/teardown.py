@@ -62,6 +62,9 @@ def unpin(cluster: Cluster, histories: list[History], step: Step) -> None:
 def remove_pins(cluster: Cluster) -> None:
     for follow in cluster.api.items("pin.follows"):
         cluster.api.call("pin.unfollow", path=follow["path"])
+    # Those of histories that have ended at a violation.
+    for site in cluster.api.items("site.ls"):
+        cluster.api.call("site.rm", name=site["name"])
     for cid in cluster.pins():
         with suppress(NotFound):
             cluster.api.call("pin.rm", cid=cid, all=True)
