@@ -38,7 +38,9 @@ use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
 use crate::quotas::{max_bytes, upload_store};
-use crate::refusals::{DISK_FAILED, OVER_QUOTA, busy, check_reserved, lease_failure};
+use crate::refusals::{
+    DISK_FAILED, OVER_QUOTA, busy, check_reserved, lease_failure, while_waiting,
+};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
 use crate::{Caller, Context, failure};
@@ -207,7 +209,8 @@ pub(crate) async fn keep(
     drop(flight);
     let mut kept = Vec::new();
     for ((pin, claim, is_archived), lease) in pins.into_iter().zip(leases) {
-        let mut one = wait_until_kept(ctx, pin.clone(), &claim, lease, ack, events).await?;
+        let one = wait_until_kept(ctx, pin.clone(), &claim, lease, ack, events).await;
+        let mut one = one.map_err(|error| while_waiting(&pin.cid, error))?;
         if is_archived && ack == Ack::Replicated {
             wait_until_archived(ctx, pin, (claim.owner, &claim.name), events).await?;
             (one.copies, one.unverified, one.needed) = (0, 0, 0);

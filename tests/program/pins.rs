@@ -112,3 +112,18 @@ async fn a_saved_listing_restores_the_pins() {
 }
 
 const NOBODYS: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
+
+#[tokio::test]
+async fn an_add_whose_pin_is_removed_meanwhile_says_that_it_was_committed() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    place.worker("w", &master).await.kill().await;
+    let file = place.file("file", "text");
+    let add = ["add", "--replicas", "2", file.to_str().unwrap()];
+    let remove = async {
+        let pins = master.until(&["pin", "ls"], |pins| pins[0]["cid"].is_string()).await;
+        master.says(&["pin", "rm", pins[0]["cid"].as_str().unwrap()]).await;
+    };
+    let (added, ()) = tokio::join!(master.run(&add), remove);
+    added.refused(4, "E_REPLICATION", &["was pinned, but"]);
+}

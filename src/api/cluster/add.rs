@@ -1,7 +1,5 @@
 //! `/add`: files or a CAR. Each top-level entry of the upload is one pin; with `wrap-with-directory`, all of them together.
 
-use std::slice;
-
 use futures_util::TryStreamExt;
 use ipfs_kit_http::chunked::{self, Chunks, Lines};
 use ipfs_kit_http::multipart::Part;
@@ -206,9 +204,10 @@ impl Import<'_> {
     /// Sends a root's line with the holders.
     async fn finish(&self, root: &Cid, mut line: Value) -> Result<(), Failure> {
         if self.plan.pins() {
-            let info = self.call.run::<ops::PinStatus>(CidRequest { cid: root.clone() }).await?;
-            let peers = self.call.directory.peers(slice::from_ref(&info)).await?;
-            line["allocations"] = json!(peers.holders(&info));
+            // The pin may have been removed since, which does not make the add a failure.
+            let info = self.call.find::<ops::PinStatus>(CidRequest { cid: root.clone() }).await?;
+            let peers = self.call.directory.peers(info.as_slice()).await?;
+            line["allocations"] = json!(info.map(|it| peers.holders(&it)).unwrap_or_default());
         }
         self.out.send(line).await;
         Ok(())

@@ -139,4 +139,9 @@ async fn add_uses_ipfs_clusters_defaults_and_can_respond_with_an_array() {
 
     let car = api.send_with("POST /add?format=car", headers, body).await.json();
     assert_eq!((&car["cid"], &car["bytes"]), (&json!(cid("root")), &json!(5)));
+
+    // The add has succeeded, although its pin is gone by now.
+    api.node.forget_answers();
+    api.node.answer("pin.status", Err(failure(Code::NotFound)));
+    assert_eq!(api.send_with("POST /add", headers, body).await.json()["allocations"], json!([]));
 }
