@@ -38,6 +38,8 @@ mod names;
 mod net;
 #[path = "targets/pack.rs"]
 mod pack;
+#[path = "targets/parts.rs"]
+mod parts;
 #[cfg(feature = "program")]
 #[path = "targets/program.rs"]
 mod program;
@@ -117,6 +119,7 @@ pub const TARGETS: &[Target] = &[
     target("multipart", multipart::body, multipart::body_seeds),
     target("pack", pack::scan, pack::scan_seeds),
     target("pack_index", pack::index, pack::index_seeds),
+    target("part_list", parts::list, parts::list_seeds),
     target("path_walk", selection::path_walk, selection::seeds),
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),

@@ -57,6 +57,7 @@ const BANNED: &[(&str, &[&str])] = &[
         "src/executor/Cargo.toml",
         &["tokio", "actix", "libp2p", "wasmtime", "ipfs-kit-store", "ipfs-kit-actors"],
     ),
+    ("src/parts/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-store"]),
     ("src/private/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
     ("src/yaml/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/tabular/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),

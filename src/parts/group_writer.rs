@@ -1,0 +1,105 @@
+//! Fills one group after another. Each block goes to the shortest data shard, so the shards differ by at most one block,
+//! and parity can be computed while the blocks arrive.
+
+use std::collections::BTreeSet;
+
+use bytes::{Bytes, BytesMut};
+use ipfs_kit_content::cid::{Block, Cid};
+use ipfs_kit_content::private::{self, Audience};
+
+use crate::code::PARITY_BLOCK_BYTES;
+use crate::group::shard_len;
+use crate::part::{BLOCKS_MAX, raw};
+use crate::{Code, Error, Group, Part};
+
+/// So that a parity part, which can be twice as long, stays below [`BLOCKS_MAX`].
+const PART_BYTES_MAX: u64 = 1 << 30;
+
+pub(crate) struct GroupWriter {
+    code: Code,
+    audience: Option<Audience>,
+    part_bytes: u64,
+    parts: Vec<Part>,
+    /// For each data shard, the bytes that have no parity yet.
+    pending: Vec<BytesMut>,
+    listed: BTreeSet<Cid>,
+    /// The sum of the blocks' sizes, with a minimum for each.
+    weight: u64,
+}
+
+impl GroupWriter {
+    pub(crate) fn new(code: Code, audience: Option<Audience>, part_bytes: u64) -> Self {
+        let part = |shard| Part { code, group: Vec::new(), shard, audience, entries: Vec::new() };
+        Self {
+            code,
+            audience,
+            part_bytes: part_bytes.clamp(2, PART_BYTES_MAX),
+            parts: (0..).take(code.shards()).map(part).collect(),
+            pending: vec![BytesMut::new(); code.data()],
+            listed: BTreeSet::new(),
+            weight: 0,
+        }
+    }
+
+    /// Appends the parity blocks that are complete to `parity`, and returns the group if it ends here.
+    pub(crate) fn push(
+        &mut self,
+        block: &Block,
+        parity: &mut Vec<Block>,
+    ) -> Result<Option<Group>, Error> {
+        if !self.listed.insert(raw(None, &block.cid)) {
+            return Ok(None);
+        }
+        let shortest = (0..self.code.data()).min_by_key(|shard| self.parts[*shard].len_bytes());
+        let shard = shortest.unwrap_or(0);
+        self.parts[shard].push(&block.cid, block.data.len());
+        if self.code.parity() > 0 {
+            self.pending[shard].extend_from_slice(&block.data);
+        }
+        while self.pending.iter().all(|it| it.len() >= PARITY_BLOCK_BYTES) {
+            self.encode(PARITY_BLOCK_BYTES, parity)?;
+        }
+        let weight = (block.data.len() as u64).max(2 * self.part_bytes / BLOCKS_MAX as u64);
+        self.weight += weight;
+        let is_last =
+            self.parts[shard].entries.len() == BLOCKS_MAX || self.is_boundary(&block.cid, weight);
+        if is_last { self.finish(parity) } else { Ok(None) }
+    }
+
+    /// Ends the group unless it is empty, and begins the next.
+    pub(crate) fn finish(&mut self, parity: &mut Vec<Block>) -> Result<Option<Group>, Error> {
+        if self.listed.is_empty() {
+            return Ok(None);
+        }
+        let len = shard_len(&self.parts[..self.code.data()]);
+        while let Some(left @ 1..) = self.parts.get(self.code.data()).map(|it| len - it.len_bytes())
+        {
+            self.encode(PARITY_BLOCK_BYTES.min(left as usize), parity)?;
+        }
+        let full = std::mem::replace(self, Self::new(self.code, self.audience, self.part_bytes));
+        Ok(Some(Group::new(self.code, full.parts)))
+    }
+
+    /// A group has between half and twice its target size. In between the last block's hash decides, so that versions of
+    /// a data set are cut at the same blocks.
+    fn is_boundary(&self, last: &Cid, weight: u64) -> bool {
+        let half = self.part_bytes * self.code.data() as u64 / 2;
+        let draw = last.hash().digest().first_chunk().map_or(0, |it| u64::from_be_bytes(*it));
+        self.weight >= 4 * half || self.weight > half && draw % half < weight
+    }
+
+    /// Makes the next block of each parity shard.
+    fn encode(&mut self, len: usize, parity: &mut Vec<Block>) -> Result<(), Error> {
+        let data = self.pending.iter_mut().map(|pending| {
+            pending.resize(pending.len().max(len), 0);
+            pending.split_to(len)
+        });
+        let encoded = reed_solomon_simd::encode(self.code.data(), self.code.parity(), data)?;
+        for (part, bytes) in self.parts[self.code.data()..].iter_mut().zip(encoded) {
+            let Block { cid, data } = Block::raw(Bytes::from(bytes));
+            part.push(&cid, len);
+            parity.push(Block { cid: private::key(self.audience, &cid), data });
+        }
+        Ok(())
+    }
+}
