@@ -12,6 +12,8 @@ pub enum Error {
     Links(#[from] LinksError),
     #[error(transparent)]
     Block(#[from] VerifyError),
+    #[error("{0} is not private in the same way as the rest of its DAG")]
+    Audience(Box<Cid>),
     #[error("a part's list is not valid dag-cbor")]
     Encoding(#[from] IpldError),
     #[error("{0} is not the list of a part, or is in a newer format")]

@@ -10,8 +10,8 @@ use ipfs_kit_content::private::{self, Audience};
 
 use crate::{Code, Error};
 
-/// With the longest digests, the list of so many blocks has 1.3 MB.
-pub(crate) const BLOCKS_MAX: usize = 16_384;
+/// With the longest digests, the list of so many blocks has 1.8 MB, and still fits in a block.
+pub(crate) const BLOCKS_MAX: usize = 12_288;
 
 /// A block of a part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

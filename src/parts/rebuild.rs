@@ -80,7 +80,7 @@ impl<'a> Rebuild<'a> {
         Ok(Self { group, targets, range, sources })
     }
 
-    /// The blocks to fetch, each with its shard.
+    /// The blocks to fetch, each with its shard. Those at its end are also needed for the next range, so a repair keeps them.
     pub fn inputs(&self) -> impl Iterator<Item = (usize, &Entry)> {
         let of = |shard: &usize| {
             std::iter::repeat(*shard).zip(self.group.parts()[*shard].within(&self.range))

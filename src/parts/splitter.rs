@@ -22,14 +22,16 @@ pub enum Output {
 
 /// Its memory is limited by one group's lists and about one block for each shard, whatever the size of the DAG.
 pub struct Splitter {
+    audience: Option<Audience>,
     leaves: GroupWriter,
     nodes: GroupWriter,
 }
 
 impl Splitter {
-    /// A part has `part_bytes` on average, but no more than 1 GiB or 8,192 blocks.
+    /// A part has `part_bytes` on average, but no more than 1 GiB or 6,144 blocks.
     pub fn new(code: Code, audience: Option<Audience>, part_bytes: u64) -> Self {
         Self {
+            audience,
             leaves: GroupWriter::new(code, audience, part_bytes),
             nodes: GroupWriter::new(Code::NONE, audience, part_bytes),
         }
@@ -42,6 +44,10 @@ impl Splitter {
             return Ok(out);
         }
         verifiable(&block.cid)?;
+        // Parity reveals the blocks that it is computed from.
+        if Audience::of(&block.cid) != self.audience {
+            return Err(Error::Audience(Box::new(block.cid)));
+        }
         if len_bytes > MAX_BLOCK_LEN_BYTES {
             return Err(VerifyError::TooLarge { cid: Box::new(block.cid), len_bytes }.into());
         }

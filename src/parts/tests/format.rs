@@ -2,12 +2,13 @@
 
 use ipfs_kit_content::cid::{Block, Cid, Codec, Hash, Multihash, hashed_cid};
 use ipfs_kit_content::ipld::{self, Ipld};
+use ipfs_kit_content::limits::MAX_DIGEST_LEN_BYTES;
 use ipfs_kit_content::links::links;
 use ipfs_kit_content::private::Audience;
 
 use super::{Split, blocks, code, lists};
 use crate::part::BLOCKS_MAX;
-use crate::{Code, Error, Group, Part, Rebuild};
+use crate::{Code, Error, Group, Part, Rebuild, Splitter};
 
 fn texts(texts: &[&'static str]) -> Vec<Block> {
     texts.iter().map(|text| Block::raw(text.as_bytes().into())).collect()
@@ -118,7 +119,7 @@ fn a_list_with_any_other_content_is_refused() {
 #[test]
 fn the_longest_list_fits_in_a_block_and_a_longer_one_is_refused() {
     let mut part = Split::of(Code::NONE, 1 << 20, &texts(&["a"])).leaves[0].parts()[0].clone();
-    let cid = hashed_cid(Codec::Raw, Hash::Sha2_512, b"");
+    let cid = Cid::new_v1(0x55, Multihash::wrap(0x1e, &[0; MAX_DIGEST_LEN_BYTES]).unwrap());
     (1..BLOCKS_MAX).for_each(|_| part.push(&cid, 2 << 20));
     assert_eq!(Part::read(&part.list().unwrap()).unwrap(), part);
     part.push(&cid, 1);
@@ -176,4 +177,8 @@ fn all_blocks_of_private_content_are_private() {
     let rebuild = |cid| Rebuild::plan(&group, cid, &[], |_, _| true)?.run(|cid| split.get(cid));
     assert_eq!(rebuild(&private[0].cid).unwrap(), private[..1]);
     assert!(matches!(rebuild(&public[0].cid), Err(Error::NotInGroup(_))));
+    for other in [None, Some(Audience::CLUSTER)] {
+        let pushed = Splitter::new(code("2+1"), other, 1 << 20).push(&private[0]);
+        assert!(matches!(pushed, Err(Error::Audience(_))));
+    }
 }

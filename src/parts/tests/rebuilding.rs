@@ -8,12 +8,13 @@ use proptest::prelude::*;
 use super::{Split, blocks, code};
 use crate::{Code, Error, Group, Rebuild};
 
-/// Rebuilds all blocks of some shards, as a repair would. Returns the bytes of the distinct blocks that it read.
+/// Rebuilds all blocks of some shards, as a repair would. It keeps each plan's inputs for the next, and returns the bytes
+/// that it fetched.
 fn repair(split: &Split, group: &Group, lost: &[usize]) -> Result<u64, Error> {
     let mut entries = Vec::from_iter(lost.iter().flat_map(|it| group.parts()[*it].entries()));
     entries.sort_by_key(|it| it.offset);
-    let (mut missing, mut read) =
-        (Vec::from_iter(entries.iter().map(|it| it.cid)), BTreeSet::new());
+    let mut missing = Vec::from_iter(entries.iter().map(|it| it.cid));
+    let (mut kept, mut fetched) = (BTreeSet::new(), 0);
     while let Some(needed) = missing.first() {
         let plan = Rebuild::plan(group, needed, &missing, |shard, _| !lost.contains(&shard))?;
         assert!(plan.inputs().all(|(shard, _)| !lost.contains(&shard)));
@@ -22,9 +23,11 @@ fn repair(split: &Split, group: &Group, lost: &[usize]) -> Result<u64, Error> {
         assert_eq!(rebuilt[0].cid, *needed);
         assert!(rebuilt.iter().all(|it| split.get(&it.cid) == Some(it.data.clone())));
         missing.retain(|cid| rebuilt.iter().all(|it| it.cid != *cid));
-        read.extend(inputs);
+        fetched +=
+            inputs.difference(&kept).map(|cid| split.get(cid).unwrap().len() as u64).sum::<u64>();
+        kept = inputs;
     }
-    Ok(read.iter().map(|cid| split.get(cid).unwrap().len() as u64).sum())
+    Ok(fetched)
 }
 
 fn one_group(code: Code, blocks: &[Block]) -> (Split, Group) {
@@ -53,9 +56,13 @@ fn any_two_of_six_shards_are_rebuilt_and_no_three() {
 
 #[test]
 fn repairing_a_shard_reads_four_times_its_bytes() {
-    let (split, group) = one_group(code("4+2"), &blocks(2, [1 << 20; 16]));
-    for shard in 0..6 {
-        assert_eq!(repair(&split, &group, &[shard]).unwrap(), 4 * (4 << 20));
+    // The leaves of the default profile, and those of CIDv0, which are not aligned.
+    for (len, count) in [(1 << 20, 16), (262_158, 64)] {
+        let (split, group) = one_group(code("4+2"), &blocks(2, vec![len; count]));
+        for (shard, part) in group.parts().iter().enumerate() {
+            let ratio = repair(&split, &group, &[shard]).unwrap() as f64 / part.len_bytes() as f64;
+            assert!((3.99..4.01).contains(&ratio), "{ratio}");
+        }
     }
 }
 

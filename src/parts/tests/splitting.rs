@@ -79,6 +79,8 @@ fn groups_stay_near_their_size_and_versions_share_most_of_them() {
 #[test]
 fn a_part_of_tiny_blocks_ends_at_the_limit_of_a_list() {
     let tiny = (0..40_000_u32).map(|it| Block::raw(it.to_be_bytes().to_vec().into()));
+    // None of these hashes ends a group.
+    let tiny = tiny.filter(|it| it.cid.hash().digest()[4] % 64 > 0);
     let content = Vec::from_iter(blocks(6, [1 << 20]).into_iter().chain(tiny));
     // The large block leaves all others to the second shard.
     let split = Split::of(code("2+1"), 1 << 30, &content);
