@@ -1,10 +1,9 @@
 //! A job's folder, as the node sees it: before, during and after the run.
 
 use std::fs::{self, Metadata, Permissions};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use ipfs_kit_model::task::job::JobFailure;
 
@@ -24,18 +23,6 @@ pub(crate) fn prepare(job: &Job) -> Result<(), JobFailure> {
         fs::create_dir_all(job.folder.join(name)).or_worker(format_args!("create {name}/"))?;
     }
     Ok(())
-}
-
-/// A hash of what a job can change about its inputs: Landlock covers neither modes nor times, and truncation only since
-/// Linux 6.2.
-pub fn inputs_fingerprint(directory: &Path) -> io::Result<u64> {
-    let mut hasher = DefaultHasher::new();
-    for entry in Walk::new(directory.join(INPUTS)).skip(1) {
-        let (path, metadata) = entry?;
-        let mode = metadata.permissions().mode();
-        (path, mode, metadata.len(), metadata.modified()?).hash(&mut hasher);
-    }
-    Ok(hasher.finish())
 }
 
 fn written(job: &Job) -> impl Iterator<Item = io::Result<(PathBuf, Metadata)>> {

@@ -25,13 +25,14 @@ mod meter;
 mod pool;
 mod serve;
 mod session;
+mod shared_inputs;
 mod walk;
 mod watch;
 
 pub use failure::{Limit, check_exit_code};
-pub use folder::inputs_fingerprint;
 pub use job::{GpuAccess, INPUTS, Job, OUTPUT, Program, SCRATCH};
 pub use kinds::check_args;
 pub use lease::lease_clock_ms;
 pub use pool::{IdleChild, Pool};
 pub use serve::{serve, serve_engine};
+pub use shared_inputs::SharedInputs;

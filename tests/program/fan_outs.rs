@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, collect_garbage};
+use super::harness::{Node, Place, add, collect_garbage};
 use super::tasks::{SETTINGS, cluster, output, run, submit};
 
 mod links;
@@ -61,18 +61,22 @@ async fn the_result_directory_equals_an_import_of_the_outputs_and_keeps_them() {
 async fn a_batch_writes_its_shared_inputs_once_unless_an_item_changes_them() {
     let place = Place::new();
     let (master, _worker, tables) = cluster(&place).await;
-    let root = numbers(&place, &master).await;
-    let script = "{ echo $PWD; stat -c '%i %y' inputs/model/more/b.csv; echo inputs/* inputs/*/more/*; \
-                  stat -c %A inputs/model/more/b.csv | cut -c 2-4; } >output/seen; \
-                  case $(cat inputs/??) in ?5) chmod 700 inputs/model/more/b.csv;; esac";
-    let model = format!("model={tables}");
-    let args = ["--input", &model, "--each", &root, "exec", "sh", "--", "-c", script];
+    numbers(&place, &master).await;
+    std::fs::create_dir(place.path("top")).unwrap();
+    std::fs::rename(place.path("numbers"), place.path("top/in")).unwrap();
+    let each = format!("{}/in/*", add(&master, &place.path("top"), &[]).await);
+    let script = "cd inputs; { echo $PWD; stat -c '%i %y' in/b.csv; echo */*; \
+                  stat -c %A in/b.csv | cut -c 2-4; } >../output/seen; \
+                  case $(cat in/??) in ?5) chmod 700 in/b.csv;; esac";
+    // In the same directory as each item's own input.
+    let model = format!("in={tables}/more");
+    let args = ["--input", &model, "--each", &each, "exec", "sh", "--", "-c", script];
     let task = run(&master, &args).await;
     let mut versions = BTreeMap::new();
     for number in 0..FILES {
-        let seen = output(&master, &task, &format!("{number:02}/seen")).await;
+        let seen = output(&master, &task, &format!("in/{number:02}/seen")).await;
         let seen = Vec::from_iter(seen.lines().map(str::to_owned));
-        let inputs = format!("inputs/{number:02} inputs/model inputs/model/more/b.csv");
+        let inputs = format!("in/{number:02} in/b.csv");
         assert_eq!(seen[2..], [inputs, "rw-".to_owned()]);
         assert_eq!(versions.entry(seen[0].clone()).or_insert(seen[1].clone()), &seen[1]);
     }

@@ -1,7 +1,6 @@
 //! One job's folder.
 
-use std::collections::BTreeSet;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
@@ -19,7 +18,7 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_client::open_folder::OpenFolder;
 use ipfs_kit_content::name;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
-use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH, inputs_fingerprint};
+use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH, SharedInputs};
 
 use super::output::{self, SmallOutput};
 use super::programs::Programs;
@@ -30,8 +29,7 @@ pub(super) struct Folder {
     pub idle: Shared<Option<IdleChild>>,
     /// The path of the only input, if it came with a launch.
     pub input: Shared<Option<Vec<Vec<u8>>>>,
-    /// The names and the fingerprint of the inputs that all jobs of its batch have.
-    pub shared: Shared<Option<(BTreeSet<OsString>, u64)>>,
+    pub shared: Shared<Option<SharedInputs>>,
     pub programs: Arc<Programs>,
     pub executor: Arc<dyn Executor>,
 }
@@ -75,12 +73,10 @@ impl Folder {
 
     /// Removes the last job's own input, and says whether the shared ones are as they were.
     fn reset_inputs(&self) -> io::Result<bool> {
-        let inputs = OpenFolder::from(File::open(self.path.join(INPUTS))?);
         self.shared.read(|shared| {
-            let Some((names, fingerprint)) = shared else { return inputs.clear().map(|()| true) };
-            let mut own = inputs.entries()?.into_iter().filter(|(name, _)| !names.contains(name));
-            own.try_for_each(|(name, _)| inputs.remove(&name))?;
-            Ok(inputs_fingerprint(&self.path)? == *fingerprint)
+            let Some(shared) = shared else { return empty(&self.path.join(INPUTS)).map(|()| true) };
+            let Some(own) = shared.others(&self.path)? else { return Ok(false) };
+            own.iter().try_for_each(|path| try_remove(path)).map(|()| true)
         })
     }
 
@@ -113,8 +109,7 @@ impl JobFolder for Folder {
     }
 
     fn share_inputs(&self) -> io::Result<()> {
-        let names = fs::read_dir(self.path.join(INPUTS))?.map(|entry| Ok(entry?.file_name()));
-        let shared = (names.collect::<io::Result<_>>()?, inputs_fingerprint(&self.path)?);
+        let shared = SharedInputs::of(&self.path)?;
         self.shared.write(|kept| *kept = Some(shared));
         Ok(())
     }
@@ -190,10 +185,15 @@ fn empty(path: &Path) -> io::Result<()> {
 }
 
 /// Removes a directory, whatever permissions and depth a job gave it. `remove_dir_all` recurses without a limit.
+fn try_remove(path: &Path) -> io::Result<()> {
+    let Some((parent, name)) = path.parent().zip(path.file_name()) else { return Ok(()) };
+    OpenFolder::from(File::open(parent)?).remove(name)
+}
+
 pub(super) fn remove(path: &Path) {
-    let Some((parent, name)) = path.parent().zip(path.file_name()) else { return };
-    let removed = File::open(parent).and_then(|parent| OpenFolder::from(parent).remove(name));
-    if let Some(reason) = removed.err().filter(|error| error.kind() != io::ErrorKind::NotFound) {
+    if let Some(reason) =
+        try_remove(path).err().filter(|error| error.kind() != io::ErrorKind::NotFound)
+    {
         tracing::warn!(path = %path.display(), %reason, "cannot remove a job's files; they remain until the next start");
     }
 }
