@@ -38,9 +38,7 @@ use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
 use crate::quotas::{max_bytes, upload_store};
-use crate::refusals::{
-    DISK_FAILED, OVER_QUOTA, busy, check_reserved, lease_failure, while_waiting,
-};
+use crate::refusals::{DISK_FAILED, OVER_QUOTA, busy, check_reserved, lease_failure};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
 use crate::{Caller, Context, failure};
@@ -210,7 +208,7 @@ pub(crate) async fn keep(
     let mut kept = Vec::new();
     for ((pin, claim, is_archived), lease) in pins.into_iter().zip(leases) {
         let one = wait_until_kept(ctx, pin.clone(), &claim, lease, ack, events).await;
-        let mut one = one.map_err(|error| while_waiting(&pin.cid, error))?;
+        let mut one = one.map_err(|error| error.after_commit(&pin.cid))?;
         if is_archived && ack == Ack::Replicated {
             wait_until_archived(ctx, pin, (claim.owner, &claim.name), events).await?;
             (one.copies, one.unverified, one.needed) = (0, 0, 0);

@@ -246,6 +246,7 @@ async fn wait_for_minimum(
             return Err(failure(Code::Replication, message)
                 .hint("the old pin was kept; `pin.status` shows the reasons"));
         }
-        pin = pin_wait(ctx, PinWaitRequest::after(&pin), caller).await?;
+        let changed = pin_wait(ctx, PinWaitRequest::after(&pin), caller).await;
+        pin = changed.map_err(|error| error.after_commit(&pin.cid))?;
     }
 }

@@ -457,7 +457,7 @@ pub(crate) fn committed_pin(ctx: &Context, cid: &Cid, caller: Caller) -> Result<
         .consensus()
         .state
         .read(|state| pin_of(state, &away, cid, caller.principal.visibility()));
-    pin.ok_or_else(|| not_pinned(cid))
+    pin.ok_or_else(|| not_pinned(cid).after_commit(cid))
 }
 
 /// See [`limiting_leecher`].

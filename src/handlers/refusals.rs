@@ -107,16 +107,6 @@ pub fn not_pinned(cid: &Cid) -> Failure {
     failure(Code::NotFound, format!("{cid} is not pinned")).hint("`pin.ls` shows what is pinned")
 }
 
-/// An error of the wait for a committed pin. `E_NOT_FOUND` would tell the caller that its request had no effect.
-pub(crate) fn while_waiting(cid: &Cid, error: Failure) -> Failure {
-    if error.code != Code::NotFound {
-        return error;
-    }
-    let message = format!("{cid} was pinned, but was unpinned or expired before it was replicated");
-    failure(Code::Replication, message)
-        .hint("add it again to keep it; other roots of the request stay pinned")
-}
-
 pub fn nobody_leads(last: String) -> Failure {
     no_quorum(&SubmitError::NoLeader { within_ms: WITHIN.as_millis() as u64, last })
 }

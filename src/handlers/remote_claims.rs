@@ -14,7 +14,6 @@ use ipfs_kit_core::state::ClusterState;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::refusals::while_waiting;
 use crate::{Context, failure};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -162,7 +161,7 @@ pub async fn wait_until_archived(
         }
         tokio::time::sleep(LOOK_EVERY).await;
         let problem = match ctx.ask::<ops::PinStatus>(CidRequest { cid: pin.cid.clone() }).await {
-            Err(error) if !error.code.is_retryable() => return Err(while_waiting(&pin.cid, error)),
+            Err(error) if !error.code.is_retryable() => return Err(error.after_commit(&pin.cid)),
             Err(error) => Some(error.message),
             Ok(now) if checked.elapsed() < PATIENCE / 6 => {
                 pin = now;

@@ -203,6 +203,7 @@ codes! {
     Unavailable: "E_UNAVAILABLE", Failure, later, "no node that could serve the request is reachable";
     Unhealthy: "E_UNHEALTHY", Failure, "a doctor check failed";
     UnknownOperation: "E_UNKNOWN_OPERATION", Usage, status 404, "unknown operation";
+    Unpinned: "E_UNPINNED", Failure, "the pin was committed, and was removed before the request finished";
     Unreachable: "E_UNREACHABLE", NoQuorum, later, "no master could be reached";
     Upload: "E_UPLOAD", Failure, later, "the node stopped accepting an upload";
     Usage: "E_USAGE", Usage, "the request is not valid";

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::harness::{Place, http_post};
+use super::harness::{Place, add, http_post, text};
 
 #[tokio::test]
 async fn a_pin_without_a_number_promises_no_less_because_a_member_is_away() {
@@ -114,16 +114,22 @@ async fn a_saved_listing_restores_the_pins() {
 const NOBODYS: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 
 #[tokio::test]
-async fn an_add_whose_pin_is_removed_meanwhile_says_that_it_was_committed() {
+async fn a_request_whose_pin_is_removed_meanwhile_says_that_it_was_committed() {
     let place = Place::new();
     let master = place.master("m").await;
-    place.worker("w", &master).await.kill().await;
-    let file = place.file("file", "text");
-    let add = ["add", "--replicas", "2", file.to_str().unwrap()];
-    let remove = async {
-        let pins = master.until(&["pin", "ls"], |pins| pins[0]["cid"].is_string()).await;
-        master.says(&["pin", "rm", pins[0]["cid"].as_str().unwrap()]).await;
-    };
-    let (added, ()) = tokio::join!(master.run(&add), remove);
-    added.refused(4, "E_REPLICATION", &["was pinned, but"]);
+    let worker = place.worker("w", &master).await;
+    let two = ["--replicas", "2"];
+    let old = add(&master, &place.file("old", "old"), &two).await;
+    let file = place.file("new", "new");
+    let new = add(&master, &file, &["--only-hash"]).await;
+    // Without it, nothing gets its second replica.
+    worker.kill().await;
+    for request in [&["add", two[0], two[1], text(&file)][..], &["pin", "update", &old, &new]] {
+        let remove = async {
+            master.until(&["pin", "ls"], |pins| pins[1]["cid"].is_string()).await;
+            master.says(&["pin", "rm", &new]).await;
+        };
+        let (ended, ()) = tokio::join!(master.run(request), remove);
+        ended.refused(1, "E_UNPINNED", &[&new, "was pinned, but"]);
+    }
 }

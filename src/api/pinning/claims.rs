@@ -42,7 +42,7 @@ pub(crate) async fn add(node: &dyn Node, request: PinAddRequest) -> Result<OwnCl
             private: pin.private,
         }),
         // A pin shows only its oldest claims.
-        None => get(node, &id).await,
+        None => get(node, &id).await.map_err(|error| error.after_commit(&id.cid)),
     }
 }
 

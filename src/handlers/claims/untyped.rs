@@ -74,8 +74,10 @@ impl Untyped<'_> {
         self.status(cid).await
     }
 
+    /// Of a pin that this request has made.
     async fn status(&self, cid: &Cid) -> Result<PinInfo, Failure> {
-        self.ctx.ask_for::<ops::PinStatus>(CidRequest { cid: cid.clone() }, self.caller).await
+        let pin = self.ctx.ask_for::<ops::PinStatus>(CidRequest { cid: cid.clone() }, self.caller);
+        pin.await.map_err(|error| error.after_commit(cid))
     }
 
     /// Leaves the claim that the request has made, or that of a concurrent request.
@@ -108,7 +110,10 @@ impl Untyped<'_> {
             if has_successor { self.status(&new.cid).await? } else { self.upsert(new).await? };
         // Two requests may each replace the claim that the other makes.
         let _exclusive = self.ctx.claims_lock.lock().await;
-        let made = self.find(&new.cid, &new.name).await?.ok_or_else(|| not_pinned(&new.cid))?;
+        let made = self
+            .find(&new.cid, &new.name)
+            .await?
+            .ok_or_else(|| not_pinned(&new.cid).after_commit(&new.cid))?;
         let released = match self.keep_blocks(&old, &made).await {
             // After an error the removal may still take effect, so the new claim stays.
             Ok(()) => self.release(&old).await?.ok_or_else(gone),

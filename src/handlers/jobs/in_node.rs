@@ -86,7 +86,8 @@ async fn pin_input(ctx: &Context, cid: Cid, spec: &TaskSpec) -> Result<(), Failu
             let message = format!("{} is pinned, but has {copies} of {needed} replicas", pin.cid);
             return Err(failure(Code::Replication, message));
         }
-        pin = pin_wait(ctx, PinWaitRequest::after(&pin), ctx.local_caller()).await?;
+        let changed = pin_wait(ctx, PinWaitRequest::after(&pin), ctx.local_caller()).await;
+        pin = changed.map_err(|error| error.after_commit(&pin.cid))?;
     }
 }
 

@@ -6,6 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::error_code::{AnyCode, Code, Reason};
+use crate::id::Cid;
 
 /// An operation's error. Its encodings say whether a retry may help, for clients without a table of codes; decoding
 /// uses this version's own table.
@@ -23,6 +24,18 @@ pub struct OperationFailure {
 }
 
 impl OperationFailure {
+    /// For a look at a pin that the same request has committed. `E_NOT_FOUND` would say that the request had no effect.
+    #[must_use]
+    pub fn after_commit(self, cid: &Cid) -> Self {
+        if self.code != Code::NotFound {
+            return self;
+        }
+        let message =
+            format!("{cid} was pinned, but was unpinned or expired before the request finished");
+        Self::new(Code::Unpinned, message)
+            .hint("the request's earlier changes remain; pin it again to keep it")
+    }
+
     /// A failure without a hint.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self { code: code.into(), message: message.into(), hint: None, reason: None }

@@ -130,7 +130,9 @@ pub(super) async fn wait(call: &Call, mut pin: PinInfo, name: &str) -> Result<()
             let hint = "the pin stays and is retried; `ipfs-kit pin status` shows the reasons";
             return Err(Failure::new(Code::Replication, message).hint(hint).into());
         }
-        pin = call.run::<ops::PinWait>(PinWaitRequest::after(&pin)).await?;
+        let changed =
+            ipfs_kit_interface::run::<ops::PinWait>(call.node(), PinWaitRequest::after(&pin)).await;
+        pin = changed.map_err(|error| error.after_commit(&cid))?;
     }
 }
 
