@@ -1,4 +1,4 @@
-//! Asks whether the cluster still has cached blocks that are no longer [fresh](super::freshness). No block is sent.
+//! Asks whether the cluster still has cached blocks that are no longer fresh. No block is sent.
 
 use std::sync::Arc;
 
