@@ -155,7 +155,7 @@ def _finish(child: int, result: str) -> bool:
 
 
 def main(allow_pickle: bool, reuse_process: bool) -> None:
-    """Runs the jobs of a batch, if the worker offers that. The function is unpickled anew for each."""
+    """Runs the jobs of a batch, if the worker offers that. The function is unpickled again for each."""
     import cloudpickle  # noqa: F401 - every child needs it
 
     directory, repeat = os.getcwd(), os.environ.pop("JOB_REPEAT_FILE", None)
