@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use ipfs_kit_core::command::Op;
+use ipfs_kit_core::layout::LayoutId;
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState};
 use ipfs_kit_core::rebalance::rows::RebalanceStep;
 use ipfs_kit_core::state::ClusterState;
@@ -28,6 +29,8 @@ pub enum Bug {
     AddFirst,
     /// Cached blocks are never revalidated.
     StaleCache,
+    /// A conversion releases replicas without waiting for parity.
+    Parity,
 }
 
 /// The bugs of one run of one node. Clones share them.
@@ -76,4 +79,25 @@ pub(crate) fn release(state: &ClusterState, committed: &Op) -> Vec<Op> {
         Op::Report { node, items: vec![ReplicaReport { cid: cid.clone(), granted, state }] },
         Op::Reassign { cid, revision: pin.revision, add: Vec::new(), remove: vec![node] },
     ]
+}
+
+/// [`Bug::Parity`]: the commands that declare a layout's unfinished shards complete, because the state requires that.
+pub fn report_shards(state: &ClusterState, id: LayoutId) -> Vec<Op> {
+    let parts = state.layouts().get(id).into_iter().flat_map(|it| it.parts());
+    let mut reports = Vec::new();
+    for pin in parts
+        .filter(|it| state.is_shard(it))
+        .filter_map(|it| state.pins().get(it))
+        .map(|it| it.read())
+    {
+        for (node, replica) in pin.replicas.iter().filter(|(_, it)| it.is_assigned()) {
+            let report = ReplicaReport {
+                cid: pin.spec.cid.clone(),
+                granted: replica.granted,
+                state: ReplicaState::Pinned,
+            };
+            reports.push(Op::Report { node: *node, items: vec![report] });
+        }
+    }
+    reports
 }

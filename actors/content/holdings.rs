@@ -232,12 +232,7 @@ impl Holdings {
 
     /// Everything held now, except a standalone node's mutable files.
     pub fn roots(&self) -> Vec<Cid> {
-        let roots = self.scopes().into_iter().map(|(root, _)| root);
-        self.local.read(|state| {
-            roots
-                .filter(|root| !state.pins().contains_key(root) || !state.is_internal(root))
-                .collect()
-        })
+        self.root_scopes().into_iter().map(|(root, _)| root).collect()
     }
 
     /// All own pins, without waiting for pending writes.

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{Actor, Handler, Message};
+use ipfs_kit_content::cid::Block;
 use ipfs_kit_store::blocks::BlockStore;
 use tokio::sync::mpsc;
 
@@ -21,6 +22,7 @@ pub mod read;
 mod serve;
 
 pub use find::{FindBlocks, FindError, FindSome, stored, stored_range};
+use import::import_to;
 pub use import::{
     ImportPlan, Imported, ImportedBlocks, import_blocking, store_tree, sync_import, verified,
 };
@@ -58,6 +60,8 @@ pub struct Import {
     pub plan: ImportPlan,
     /// Hears of progress; dropping its receiver cancels.
     pub events: mpsc::Sender<AddEvent>,
+    /// Gets the blocks in place of the store, with their internal CIDs. The import waits for it.
+    pub forward: Option<mpsc::Sender<Vec<Block>>>,
 }
 
 impl IpfsActor {
@@ -79,8 +83,8 @@ impl Handler<Import> for IpfsActor {
     fn handle(&mut self, import: Import, _: &mut Ctx<Self>) -> Self::Result {
         let executor = self.deps.executor.clone();
         Answer::later("import", async move {
-            let Import { source, blocks, plan, events } = import;
-            let job = move || import_blocking(source, &plan, &blocks, &events);
+            let Import { source, blocks, plan, events, forward } = import;
+            let job = move || import_to(source, &plan, &blocks, &events, forward.as_ref());
             let done = work(&*executor, WorkLane::Bulk, job).await;
             done.unwrap_or(Err(ImportError::Cancelled))
         })

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::private::Audience;
 use ipfs_kit_core::content::fetch::Asked;
@@ -22,7 +23,7 @@ pub mod remotes;
 
 use bitswap::Bitswap;
 pub use providers::Providers;
-use remotes::Remotes;
+use remotes::{PartsMiss, Remotes};
 
 /// See the module. The default has no source.
 #[derive(Clone, Default)]
@@ -45,6 +46,8 @@ pub struct Missed {
     pub network: Option<Duration>,
     /// Whether a remote that may have it could not be read.
     pub has_remote_failed: bool,
+    /// Why a part that has it, or may have it, was not read.
+    pub parts: Option<PartsMiss>,
     /// Whether a peer has sent it, and it is over the limit of a block.
     pub is_too_large: bool,
 }
@@ -52,7 +55,10 @@ pub struct Missed {
 impl Missed {
     /// Whether a source that may have the block did not say so. The IPFS network never says that nobody has it.
     pub fn is_uncertain(&self) -> bool {
-        self.gateways.silent > 0 || self.network.is_some() || self.has_remote_failed
+        self.gateways.silent > 0
+            || self.network.is_some()
+            || self.has_remote_failed
+            || self.parts.is_some()
     }
 
     /// The end of a sentence about the block, beginning with a semicolon; empty if there is nothing to say of the network
@@ -60,7 +66,14 @@ impl Missed {
     pub fn network_text(&self) -> String {
         let text = |waited: Duration| format!("; no IPFS peer sent it in {} s", waited.as_secs());
         let remote = if self.has_remote_failed { "; a remote could not be read" } else { "" };
-        remote.to_owned() + &self.network.map(text).unwrap_or_default()
+        let parts = match self.parts {
+            Some(PartsMiss::Unlocated) => "; no master said whether it is in a spread pin",
+            Some(PartsMiss::Unavailable) => {
+                "; it is in a spread or erasure-coded pin, of which too many holders are down"
+            }
+            None => "",
+        };
+        parts.to_owned() + remote + &self.network.map(text).unwrap_or_default()
     }
 }
 
@@ -85,6 +98,18 @@ impl Outside {
     /// The IPFS network, if it is on.
     pub fn swarm(&self) -> Option<&Arc<dyn Swarm>> {
         self.bitswap.as_ref().map(|bitswap| &bitswap.swarm)
+    }
+
+    /// Connects to IPFS peers that are said to have content. One that cannot be reached is only logged.
+    pub async fn dial(&self, origins: &[String]) {
+        let Some(swarm) = self.swarm() else { return };
+        for error in join_all(origins.iter().map(|it| swarm.connect(it.clone())))
+            .await
+            .into_iter()
+            .filter_map(Result::err)
+        {
+            tracing::debug!(reason = %error.message, "an origin was not reached");
+        }
     }
 
     /// Whether there is no source.

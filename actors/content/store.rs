@@ -120,6 +120,11 @@ pub struct StoreActor {
 #[rtype(result = "Result<CollectReport, CollectError>")]
 pub struct CollectNow;
 
+/// The same within grace periods, for a writer that needs the space of what it has passed on.
+#[derive(Message, Debug, Clone, Copy)]
+#[rtype(result = "Result<CollectReport, CollectError>")]
+pub struct Reclaim;
+
 /// Deletes one block, if nothing keeps it.
 #[derive(Message, Debug, Clone, Copy)]
 #[rtype(result = "Result<(), CollectError>")]
@@ -443,10 +448,29 @@ impl Handler<CollectNow> for StoreActor {
     type Result = Answer<Result<CollectReport, CollectError>>;
 
     fn handle(&mut self, _: CollectNow, ctx: &mut Ctx<Self>) -> Self::Result {
+        self.collect_now(ctx, u64::MAX)
+    }
+}
+
+impl Handler<Reclaim> for StoreActor {
+    type Result = Answer<Result<CollectReport, CollectError>>;
+
+    fn handle(&mut self, _: Reclaim, ctx: &mut Ctx<Self>) -> Self::Result {
+        self.collect_now(ctx, self.deps.scrub.clock.wall_ms())
+    }
+}
+
+impl StoreActor {
+    /// Grace periods that end by `now_ms` are over.
+    fn collect_now(
+        &self,
+        ctx: &mut Ctx<Self>,
+        now_ms: u64,
+    ) -> Answer<Result<CollectReport, CollectError>> {
         let (deps, gc_lock, me) = (self.deps.clone(), Arc::clone(&self.gc_lock), ctx.own_ref());
         Answer::later("collect-now", async move {
             deps.holdings.flushed().await;
-            let result = collect_in_steps(deps, gc_lock, None, u64::MAX, true).await;
+            let result = collect_in_steps(deps, gc_lock, None, now_ms, true).await;
             let answer = collect::report(&result);
             if answer.is_ok()
                 && let Err(reason) = me.tell(Collected(result))

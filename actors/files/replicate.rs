@@ -14,8 +14,8 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, FilesCommitRequest, FilesHead, FilesPushRequest, FilesStageRequest, PushedBlocks,
 };
-use ipfs_kit_handlers::adding::{Awaited, wait_for_true_copies};
 use ipfs_kit_handlers::pushes::may_push;
+use ipfs_kit_handlers::replica_wait::{Awaited, wait_for_true_copies};
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::sync::mpsc;
 

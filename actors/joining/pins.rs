@@ -15,6 +15,7 @@ use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::claim::{Claim, Owner, Source, UserId, joining};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
@@ -243,10 +244,16 @@ async fn claim_each(
             Line::Done(pin) if is_accounted_for(&pin, &label.0, until_ms, member.as_ref()) => {
                 answers.push((cid, Ok(())))
             }
-            Line::Done(_) => {
+            Line::Done(known) => {
                 let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
                 let claims = ctx.ask_for::<ops::PinClaims>(request, caller).await;
-                let pin = request_of(ctx, cluster, cid.clone(), label).await;
+                let mut pin = request_of(ctx, cluster, cid.clone(), label).await;
+                // The root block of a split pin stands for the content.
+                let code = known.claims.iter().find_map(|it| it.layout);
+                if let Some(code) = code.filter(|_| pin.direct && pin.source == Source::Recovered) {
+                    pin.direct = false;
+                    pin.metadata.insert(LAYOUT_KEY.to_owned(), code.to_string());
+                }
                 match claims.map(|claims| joining::beside(pin, since_ms, &claims, cluster.node)) {
                     Ok(Some(pin)) => pins.push(pin),
                     done => answers.push((cid, done.map(drop))),
@@ -271,7 +278,8 @@ async fn claim_each(
 
 /// Whether a root that was only held for an earlier epoch is kept as long in this one. The claims of mutable files
 /// and follows end with later versions, and those of a named user whenever that user wants. The packs of an archived
-/// claim may have been deleted since the backup, and a constraint that excludes `holder` may allow no member that is left.
+/// claim, and the parts of a layout, may have been deleted since the backup. A constraint that excludes `holder` may allow no
+/// member that is left.
 fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64, holder: Option<&Member>) -> bool {
     let is_direct = direct::is_direct(&label.metadata);
     let mut lasting =
@@ -281,7 +289,7 @@ fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64, holder: Option<
             claim.replicas_max > 0
                 && (claim.copies > 0 || holder.is_some_and(|it| claim.constraint.admits(it)))
                 && !matches!(claim.source(), Source::Follow | Source::Site)
-                && (is_direct || !claim.direct)
+                && (is_direct || !claim.direct && claim.layout.is_none())
                 && claim.expires_ms.unwrap_or(NEVER) >= until_ms
         })
 }

@@ -231,7 +231,7 @@ impl Auditor {
 
     async fn look(&self, node: NodeId, root: &Cid, path: &[Cid]) -> Finding {
         let pin = self.consensus.state.read(|state| state.pins().get(root).map(SharedPin::read));
-        let is_direct = pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
+        let is_direct = pin.is_some_and(|pin| direct::is_shallow(&pin.spec.metadata));
         let mut at = direct::scope(root, is_direct);
         let told = path.strip_prefix(std::slice::from_ref(root)).unwrap_or(path);
         let mut path = told.iter().map(Cid::to_cid).peekable();

@@ -61,7 +61,7 @@ impl Remotes {
                 Ok(located) => read_located(&self.ctx, cids, located).await,
                 Err(error) => {
                     tracing::warn!(reason = %error.message, "blocks could not be located on the remotes");
-                    FromRemotes { blocks: Vec::new(), has_failed: true }
+                    FromRemotes { has_failed: true, ..FromRemotes::default() }
                 }
             }
         })
@@ -86,10 +86,10 @@ async fn read_through_master(ctx: &Context, request: RemoteCids) -> FromRemotes 
         })
     };
     match ctx.ask_for::<ops::RemoteRead>(request, caller).and_then(check).await {
-        Ok(blocks) => FromRemotes { blocks, has_failed: false },
+        Ok(blocks) => FromRemotes { blocks, ..FromRemotes::default() },
         Err(error) => {
             tracing::warn!(reason = %error.message, "blocks could not be read from the remotes");
-            FromRemotes { blocks: Vec::new(), has_failed: true }
+            FromRemotes { has_failed: true, ..FromRemotes::default() }
         }
     }
 }
@@ -99,7 +99,7 @@ impl Handles<ops::RemoteRead, Caller> for Remotes {
         let is_readable =
             |cid: &&id::Cid| cid.audience().is_none_or(|it| may_read(&self.ctx, caller, it));
         let cids = Vec::from_iter(request.cids.iter().take_while(is_readable).map(id::Cid::to_cid));
-        let FromRemotes { mut blocks, has_failed } = self.remote_blocks(&cids).await;
+        let FromRemotes { mut blocks, has_failed, .. } = self.remote_blocks(&cids).await;
         if has_failed {
             return Err(failure(Code::Unavailable, "a remote could not be read".into()));
         }
@@ -164,6 +164,7 @@ async fn read_located(ctx: &Context, cids: &[Cid], located: RemoteLocations) -> 
     FromRemotes {
         blocks,
         has_failed: cids.first().is_some_and(|first| missing.contains_key(first)),
+        parts: None,
     }
 }
 

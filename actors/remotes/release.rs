@@ -169,7 +169,10 @@ async fn doubtful_holders(ctx: &Context, roots: &[Cid]) -> BTreeSet<NodeId> {
     let cluster = &ctx.cluster;
     let mut samples = BTreeMap::new();
     cluster.consensus.state.read(|state| {
-        for pin in roots.iter().filter_map(|root| Some(state.pins().get(root)?.read())) {
+        let parts =
+            roots.iter().flat_map(|root| state.layouts().of(root)).flat_map(|(_, it)| it.parts());
+        for pin in roots.iter().chain(parts).filter_map(|root| Some(state.pins().get(root)?.read()))
+        {
             for node in pin.pinned_on().filter(|node| !away.contains(node)) {
                 samples.insert(node, (pin.spec.cid.clone(), pin.replicas[&node].granted));
             }

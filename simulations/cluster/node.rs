@@ -61,7 +61,7 @@ struct Parts {
     api: Arc<dyn api::Node>,
     cluster: Option<Cluster>,
     blocks: BlockStore,
-    held: Box<dyn Fn() -> Vec<Cid>>,
+    scopes: Box<dyn Fn() -> Vec<(Cid, bool)>>,
     tree: Tree,
 }
 
@@ -190,7 +190,7 @@ impl Handle {
             api: running.api(),
             cluster: parts.standalone.is_none().then(|| parts.cluster.clone()),
             blocks: parts.blocks.clone(),
-            held: Box::new(move || holdings.roots()),
+            scopes: Box::new(move || holdings.root_scopes()),
             tree: running.tree().clone(),
         }))
     }
@@ -305,7 +305,13 @@ impl Handle {
     /// The roots that its journal says are complete.
     #[must_use]
     pub fn held(&self) -> Vec<Cid> {
-        (self.0.held)()
+        self.scopes().into_iter().map(|(root, _)| root).collect()
+    }
+
+    /// Those roots, each with whether only its own block is held.
+    #[must_use]
+    pub fn scopes(&self) -> Vec<(Cid, bool)> {
+        (self.0.scopes)()
     }
 
     /// Its live tree.

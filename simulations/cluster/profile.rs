@@ -60,6 +60,8 @@ pub enum Sabotage {
     AddFirst,
     /// Caches go on serving blocks that were made private.
     StaleCache,
+    /// A conversion releases replicas before parity is durable.
+    Parity,
 }
 
 impl Sabotage {
@@ -82,6 +84,7 @@ impl Sabotage {
             Self::Zones => "zones",
             Self::AddFirst => "add-first",
             Self::StaleCache => "stale-cache",
+            Self::Parity => "parity",
         }
     }
 
@@ -101,6 +104,7 @@ impl Sabotage {
             Self::Zones => Some(Bug::Zones),
             Self::AddFirst => Some(Bug::AddFirst),
             Self::StaleCache => Some(Bug::StaleCache),
+            Self::Parity => Some(Bug::Parity),
             _ => None,
         }
     }

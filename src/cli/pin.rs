@@ -8,11 +8,12 @@ use ipfs_kit_client::{Client, Error};
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::ops::{
-    CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest, PinClaims,
-    PinClaimsRequest, PinInfo, PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage, PinRecover,
-    PinRestore, PinRm, PinRmRequest, PinSet, PinSetRequest, PinStatus, PinStatusKind, PinUpdate,
-    PinUpdateRequest, PinWait, PinWaitRequest,
+    CidRequest, LayoutState, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest,
+    PinClaims, PinClaimsRequest, PinInfo, PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage,
+    PinRecover, PinRestore, PinRm, PinRmRequest, PinSet, PinSetRequest, PinStatus, PinStatusKind,
+    PinUpdate, PinUpdateRequest, PinWait, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::remote::marks;
@@ -26,7 +27,7 @@ use super::remote::watch::Watch;
 use super::session::{Session, to_value};
 use columns::{FIELDS, LIST};
 
-mod columns;
+pub(crate) mod columns;
 mod progress;
 pub(crate) mod remotes;
 
@@ -176,7 +177,7 @@ async fn set<W: Write>(session: &mut Session<W>, args: PinSetArgs) -> VerbResult
         expires_in_ms: args.expire.map(super::args::millis),
         no_expire: args.no_expire,
         metadata: metadata(args.metadata.pairs())?,
-        unset: args.unset,
+        unset: args.unset.into_iter().chain(args.whole.then(|| LAYOUT_KEY.to_owned())).collect(),
         constraint: (args.anywhere || !constraint.is_anywhere()).then_some(constraint),
     };
     let info = session.client.run::<PinSet>(&request).await?;
@@ -358,6 +359,9 @@ fn report<W: Write>(session: &mut Session<W>, info: &PinInfo, done: Done) -> Ver
     if done == Done::Degraded {
         let cid = &info.cid;
         session.say(&match info.replicas_max {
+            _ if !info.layouts.is_empty() => {
+                format!("the parts of {cid} are incomplete; see LAYOUT above")
+            }
             0 => format!("{cid} is archived, and has no intact remote copy"),
             _ => format!("pinning {cid} failed on too many holders; see the reasons above"),
         });
@@ -373,7 +377,7 @@ pub(super) async fn wait_for<W: Write>(
     target: WaitFor,
 ) -> Result<(PinInfo, Done), CliError> {
     let mut progress = session.progress(waiting(&info), None);
-    let mut shown = info.replicas_live;
+    let mut shown = waiting(&info);
     loop {
         if reached(info.status, target) {
             return Ok((info, Done::Fully));
@@ -383,8 +387,8 @@ pub(super) async fn wait_for<W: Write>(
         }
         let (cid, change) = (info.cid.clone(), next_change(session, info));
         info = progress::during(&session.client, &cid, |bytes| progress.set(bytes), change).await?;
-        if info.replicas_live != shown {
-            shown = info.replicas_live;
+        if waiting(&info) != shown {
+            shown = waiting(&info);
             progress.stage(waiting(&info));
         }
     }
@@ -403,6 +407,9 @@ async fn next_change<W: Write>(session: &Session<W>, info: PinInfo) -> Result<Pi
 }
 
 fn waiting(info: &PinInfo) -> String {
+    if let Some(layout) = info.layouts.iter().find(|it| it.state != LayoutState::Complete) {
+        return format!("{} parts so far", layout.parts);
+    }
     let needed = info.replicas_min;
     format!("{} of {needed}-{} replicas", info.replicas_live, info.replicas_max)
 }

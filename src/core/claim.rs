@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
-use crate::limits;
 use crate::pin::{PinSpec, direct};
 use crate::remote::marks;
+use crate::{layout, limits};
 
 pub mod joining;
 #[cfg(test)]
@@ -119,10 +119,21 @@ pub(crate) fn merge_remotes(metadata: &mut BTreeMap<String, String>, claims: &[C
 pub(crate) fn union(cid: &Cid, claims: &[Claim], known: &PinSpec) -> PinSpec {
     let max = |of: fn(&Claim) -> u16| claims.iter().map(of).max().unwrap_or_default();
     let ends: Option<Vec<u64>> = claims.iter().map(|claim| claim.expires_ms).collect();
-    let oldest = claims.iter().find(|claim| claim.owner != Owner::Files).or(claims.first());
+    let oldest = claims
+        .iter()
+        .find(|claim| !matches!(claim.owner, Owner::Files | Owner::Parts))
+        .or(claims.first());
     let mut metadata = oldest.map(|claim| claim.metadata.clone()).unwrap_or_default();
     if !claims.iter().all(Claim::is_direct) {
         metadata.remove(direct::DIRECT_KEY);
+    }
+    // A pin that is being archived stays split, so that its holders fetch nothing meanwhile.
+    if layout::is_split(&known.metadata)
+        && !claims.iter().any(Claim::wants_whole)
+        && (claims.iter().any(|it| it.scheme().is_some())
+            || claims.iter().all(|it| it.replicas_max == 0))
+    {
+        layout::set_split(&mut metadata, true);
     }
     PinSpec {
         cid: cid.clone(),

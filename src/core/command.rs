@@ -8,6 +8,7 @@ use crate::claim::{Owner, Source, UserId, Which};
 use crate::constraint::Constraint;
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
 use crate::index::{Head, ShardId};
+use crate::layout::LayoutOp;
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::ops::{PinnedRoot, ReplicaSize};
 use crate::pin::{PinSpec, ReplicaReport};
@@ -318,6 +319,14 @@ pub enum Op {
     Member(MemberOp),
     /// Publishes, renews or removes a site.
     Site(Box<SiteChange>),
+    /// Changes the parts of a spread or erasure-coded pin.
+    Layout(Box<LayoutOp>),
+}
+
+impl From<LayoutOp> for Op {
+    fn from(op: LayoutOp) -> Self {
+        Self::Layout(Box::new(op))
+    }
 }
 
 /// A holder's count of a pin.

@@ -40,7 +40,7 @@ pub fn key(owner: Owner) -> String {
     match owner {
         Owner::Node(node) => node.to_string(),
         Owner::User(user) => user.to_string(),
-        Owner::Cluster | Owner::Index | Owner::Files => "cluster".to_owned(),
+        Owner::Cluster | Owner::Index | Owner::Files | Owner::Parts => "cluster".to_owned(),
     }
 }
 

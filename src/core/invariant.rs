@@ -38,6 +38,8 @@ invariants! {
     MEMBER_1 = "MEMBER-1", "a member's number is never given to another identity, nor used again";
     MEMBER_2 = "MEMBER-2", "an identity is one member at most, and none after its removal";
     MEMBER_3 = "MEMBER-3", "only masters, and those that were replaced, have a place in raft, and there are at most seven";
+    PART_1 = "PART-1", "a layout has a claim on each of its parts, and a split pin has replicas only with a complete layout";
+    PART_3 = "PART-3", "no two shards of a group are assigned to one failure domain";
     PIN_1 = "PIN-1", "at rest every pin has between its minimum and its maximum of live copies";
     PIN_2 = "PIN-2", "at rest no copy is listed on a member that is gone for good";
     PIN_3 = "PIN-3", "an acknowledged pin is there until it is ended";
@@ -99,8 +101,18 @@ pub fn check_rest(state: &ClusterState) -> Found {
     let stays = |member: &Member| member.liveness == Liveness::Alive && member.may_hold();
     let takes_more = |member: &&Member| stays(member) && member.cordon().is_none();
     let capacity = members.values().filter(takes_more).count();
-    for (cid, pin) in state.pins().iter() {
+    // A build that has too few members leaves its parts as they are.
+    let unbuilt = state.layouts().iter().filter(|(_, it)| !it.is_complete());
+    let unbuilt = BTreeSet::from_iter(unbuilt.flat_map(|(_, it)| it.parts()));
+    for (cid, pin) in state.pins().iter().filter(|(cid, _)| !unbuilt.contains(cid)) {
         let pin = pin.read();
+        if state.awaits_layout(&pin.spec) {
+            continue;
+        }
+        let capacity = state.taken_domains(&cid).map_or(capacity, |taken| {
+            let free = members.values().filter(takes_more).filter(|it| !taken.contains(&it.id));
+            BTreeSet::from_iter(free.map(|it| state.domain_of(it.id))).len()
+        });
         let live = pin.pinned_on().filter(|node| members.get(node).is_some_and(stays)).count();
         // Fewer members than copies wanted is no fault of the cluster.
         let places = state.placements(&pin);
@@ -130,6 +142,21 @@ pub fn check_rest(state: &ClusterState) -> Found {
                 format!("{cid} is {:?} on {node}", replica.state)
             });
         }
+    }
+    found
+}
+
+/// PART-3, which holds as long as no member changes its zone.
+pub fn check_shards(state: &ClusterState) -> Found {
+    let mut found = Found::new();
+    for part in state.layouts().iter().flat_map(|(_, it)| it.parts()) {
+        let (Some(taken), Some(pin)) = (state.taken_domains(part), state.pins().get(part)) else {
+            continue;
+        };
+        let beside = pin.read().replicas.keys().copied().find(|node| taken.contains(node));
+        expect(&mut found, PART_3, beside.is_none(), || {
+            format!("{part} is beside another shard on {beside:?}")
+        });
     }
     found
 }
@@ -211,6 +238,9 @@ fn check_derived(state: &ClusterState, found: &mut Found) {
 fn check_claims(state: &ClusterState, found: &mut Found) {
     for broken in state.broken_claims() {
         expect(found, PIN_7, false, || broken);
+    }
+    for broken in state.broken_layouts() {
+        expect(found, PART_1, false, || broken);
     }
     for root in state.unkept_archives() {
         expect(found, PIN_8, false, || format!("{root} is archived, and has no copy"));

@@ -23,6 +23,7 @@ mod fixture;
 pub mod following;
 pub mod index;
 pub mod invariant;
+pub mod layout;
 pub mod level;
 pub mod machine;
 pub mod overview;

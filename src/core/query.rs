@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::access::Visibility;
-use crate::claim::{self, Claim, Placement};
+use crate::claim::{self, Claim, Owner, Placement};
 use crate::constraint::Constraint;
 use crate::id::{NodeId, TokenId};
+use crate::layout::{self, Code, LayoutId};
 use crate::limits;
 use crate::member::Member;
 use crate::ops::{
@@ -18,6 +19,7 @@ use crate::state::{ClusterState, TokenRecord};
 mod claims;
 mod find;
 mod health;
+mod layouts;
 pub mod tasks;
 #[cfg(test)]
 mod tests;
@@ -36,6 +38,27 @@ pub const SCAN_MAX: usize = 20_000;
 /// A pin's copies in one word, and how many are durable on members that are there. `away` are members who are silent
 /// and do not count as lost yet.
 pub fn pin_status(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    pin: &Pin,
+) -> (PinStatusKind, usize) {
+    let (status, live, _) = pin_health(state, away, pin);
+    (status, live)
+}
+
+/// [`pin_status`], and how [`pin_summary`] counts the pin.
+pub(crate) fn pin_health(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    pin: &Pin,
+) -> (PinStatusKind, usize, Option<Risk>) {
+    let (status, live) = replica_status(state, away, pin);
+    let own = || (status, replica_risk(state, away, pin, (status, live)));
+    let (status, risk) = layouts::pin_health(state, away, pin, own).unwrap_or_else(own);
+    (status, live, risk)
+}
+
+fn replica_status(
     state: &ClusterState,
     away: &BTreeSet<NodeId>,
     pin: &Pin,
@@ -64,14 +87,13 @@ pub fn pin_status(
 }
 
 /// Why a pin needs an operator; see [`crate::ops::PinSummary`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Risk {
-    Unavailable,
     UnderReplicated,
+    Unavailable,
 }
 
-/// How [`pin_summary`] counts a pin, given its [`pin_status`].
-pub(crate) fn risk(
+fn replica_risk(
     state: &ClusterState,
     away: &BTreeSet<NodeId>,
     pin: &Pin,
@@ -135,13 +157,19 @@ fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: C
         PinStatusKind::Surplus => PinStatusKind::Pinned,
         status => status,
     };
-    let direct = claim.is_direct();
+    let (direct, layout) = (claim.is_direct(), Code::of(&claim.metadata));
+    let (status, is_kept) =
+        layouts::claim_status(state, away, &pin.spec.cid, &claim).unwrap_or((status, true));
     let Claim { id, owner, name, replicas_min, replicas_max, expires_ms, created_ms, .. } = claim;
     let counts = |node: &NodeId| {
         let member = state.members().get(node);
-        member.is_some_and(|member| member.is_present() && claim.constraint.admits(member))
+        is_kept
+            && member.is_some_and(|member| member.is_present() && claim.constraint.admits(member))
     };
     let copies = pin.pinned_on().filter(counts).count().try_into().unwrap_or(u16::MAX);
+    // The parts of an import end with it.
+    let of_import = || state.layouts().get(LayoutId::of_claim(&name)?)?.until_ms;
+    let expires_ms = if owner == Owner::Parts { of_import() } else { expires_ms };
     let constraint = claim.constraint;
     ClaimInfo {
         id,
@@ -156,12 +184,13 @@ fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: C
         created_ms,
         direct,
         source: Some(claim.source),
+        layout,
     }
 }
 
 /// One pin of a state with its copies and claims; `away` as in [`pin_status`].
 pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> PinInfo {
-    let (status, live) = pin_status(state, away, pin);
+    let (status, live, risk) = pin_health(state, away, pin);
     let replica_info = |(node, replica): (&NodeId, &Replica)| {
         let member = state.members().get(node);
         ReplicaInfo {
@@ -195,9 +224,11 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         direct: direct::is_direct(&spec.metadata),
         remotes: state.remotes().copies_of(&spec.cid, &spec.metadata),
         dropped: Vec::new(),
-        unavailable: risk(state, away, pin, (status, live)) == Some(Risk::Unavailable),
+        unavailable: risk == Some(Risk::Unavailable),
         private: spec.cid.is_private(),
         still_public: false,
+        layouts: layouts::infos(state, away, &spec.cid),
+        split: layout::is_split(&spec.metadata),
     }
 }
 

@@ -3,6 +3,7 @@
 pub mod audit;
 pub mod drain;
 pub mod explain;
+pub mod groups;
 pub mod measuring;
 pub mod pin_tracker;
 pub mod placement;

@@ -13,6 +13,7 @@ use crate::accounts::activity::Activity;
 use crate::cluster::delta::{Change, SetHash};
 use crate::command::{Outcome, RequestId};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey, TokenId};
+use crate::layout::Layouts;
 use crate::level::Level;
 use crate::member::{Member, Role};
 use crate::pin::SharedPin;
@@ -31,6 +32,7 @@ mod files;
 mod held;
 mod history;
 mod judge;
+mod layouts;
 mod members;
 mod persist;
 mod pins;
@@ -61,6 +63,7 @@ pub use counts::{Load, Volume};
 pub(crate) use held::{HeldPins, Holdings};
 pub use history::{FormerMember, LeftBehind};
 pub use judge::{check_constraint, check_pin, check_spec, check_texts, is_plain};
+pub use layouts::Releasable;
 pub use members::ReturnError;
 pub use persist::{LoadError, Loader, Snapshot};
 pub use pins::{Pins, Slot};
@@ -124,6 +127,7 @@ pub struct ClusterState {
     pub(crate) windows: BTreeMap<NodeId, Window>,
     pub(crate) activity: Activity,
     pub(crate) remotes: Catalogs,
+    pub(crate) layouts: Layouts,
     pub(crate) hash: SetHash,
     /// Derived: what each member is asked to hold.
     pub(crate) holdings: BTreeMap<NodeId, Holdings>,

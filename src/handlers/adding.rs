@@ -2,58 +2,40 @@
 
 pub mod options;
 
-use std::time::Duration;
-
 use futures_util::{StreamExt, stream};
-use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
-use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportSource};
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::content::ipfs::{Import, Imported};
 use ipfs_kit_actors::content::leases::{
     Flight, LeaseVerdict, grace_deadline, lease_import, lease_unpinned,
 };
-use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
-use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::hint::Step;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::id::ParsedCid;
+use ipfs_kit_core::id::{Cid, ParsedCid};
 use ipfs_kit_core::level::Feature;
-use ipfs_kit_core::ops::{
-    self, CidRequest, Line, PinAddRequest, PinInfo, PinStatusKind, PinWaitRequest,
-    PinsStatusRequest,
-};
-use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::ops::LayoutPlan;
+use ipfs_kit_core::ops::{self, CidRequest, Line, PinAddRequest, PinInfo, PinsStatusRequest};
 use ipfs_kit_core::state::check_texts;
 use ipfs_kit_store::blocks::{BlockStore, LeaseError, LeaseId};
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 
 use crate::adding::options::{check_unpinned, plan, wrapped};
 use crate::audiences::grant;
 use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
-use crate::pins::pin_change;
+use crate::importing::run_import;
+use crate::layouts::import::{give_up, import_into_parts, streamed_code};
+use crate::pin_spec::check_has_members;
 use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
 use crate::quotas::{max_bytes, upload_store};
-use crate::refusals::{DISK_FAILED, OVER_QUOTA, busy, check_reserved, lease_failure};
+use crate::refusals::{check_reserved, lease_failure};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
-use crate::replica_progress::{Estimate, report_transfer};
+use crate::replica_wait::{Awaited, wait_for_copies, wait_for_true_copies};
 use crate::{Caller, Context, failure};
-
-/// An import has no deadline of its own; whoever waits for it decides.
-const IMPORT_DEADLINE: Duration = Duration::from_secs(30 * 24 * 3600);
-
-/// Pause after a look at the copies that nobody answered.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
 /// Leases whose holders are asked at once.
 const JUDGED_AT_ONCE: usize = 16;
-
-/// How long an unanswered look is tried again before the add gives up waiting.
-const LOOK_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Imports a tree and, in a cluster, pins it; see `api::Node::add` for what it promises.
 pub async fn add(
@@ -63,6 +45,12 @@ pub async fn add(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Added, Failure> {
+    if let Some(code) = streamed_code(ctx, &options) {
+        let (import, _flight) = prepare(ctx, source, &options, &events, caller).await?;
+        let (imported, plan) =
+            Box::pin(import_into_parts(ctx, import, code, &options, caller)).await?;
+        return keep_parts(ctx, &imported, &plan, &options, &events, caller).await;
+    }
     let (imported, flight) = import(ctx, source, &options, &events, caller).await?;
     if options.only_hash {
         return Ok(added(&imported, &Kept::default()));
@@ -83,6 +71,17 @@ pub(crate) async fn import(
     events: &mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<(Imported, Flight), Failure> {
+    let (import, flight) = prepare(ctx, source, options, events, caller).await?;
+    Ok((run_import(ctx, import).await?, flight))
+}
+
+async fn prepare(
+    ctx: &Context,
+    source: Box<dyn ImportSource>,
+    options: &AddOptions,
+    events: &mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<(Import, Flight), Failure> {
     check_unpinned(options)?;
     let (mut plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
     plan.audience = caller.audience();
@@ -96,16 +95,17 @@ pub(crate) async fn import(
     if !options.only_hash && options.pin != Some(false) {
         // Before anything is read and stored for nothing.
         check_reserved(&options.metadata)?;
+        check_has_members(ctx.standalone.is_some(), &options.metadata)?;
         ctx.check_quorum()?;
         check_texts(&options.name, &options.metadata)
             .map_err(|refusal| refusal_failure(&refusal))?;
         check_remotes_of_add(ctx, &options.metadata).await?;
     }
     let flight = ctx.flights.begin(upload_store(ctx, caller));
-    let import = Import { source, blocks: flight.blocks(), plan, events: events.clone() };
-    let imported = ctx.ipfs.ask_within(import, IMPORT_DEADLINE).await;
-    let imported = imported.map_err(|e| busy(&e))?.map_err(|error| import_failure(&error))?;
-    Ok((imported, flight))
+    Ok((
+        Import { source, blocks: flight.blocks(), plan, events: events.clone(), forward: None },
+        flight,
+    ))
 }
 
 /// The second half.
@@ -117,7 +117,25 @@ pub(crate) async fn keep_imported(
     events: &mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Added, Failure> {
-    let wish = PinAddRequest {
+    let kept = ctx
+        .holders
+        .keep(
+            ctx,
+            ImportPins {
+                pins: vec![pin_of(ctx, imported, options)],
+                ack: options.ack,
+                flight,
+                events,
+                caller,
+            },
+        )
+        .await?;
+    let kept = kept.first().cloned().unwrap_or_default();
+    Ok(added(imported, &kept))
+}
+
+fn pin_of(ctx: &Context, imported: &Imported, options: &AddOptions) -> PinAddRequest {
+    PinAddRequest {
         source: options.source,
         name: options.name.clone(),
         metadata: options.metadata.clone(),
@@ -129,13 +147,44 @@ pub(crate) async fn keep_imported(
         constraint: options.constraint.clone(),
         private: options.private.filter(|_| ctx.level().has(Feature::Private)),
         ..PinAddRequest::of(imported.root.clone())
-    };
-    let kept = ctx
-        .holders
-        .keep(ctx, ImportPins { pins: vec![wish], ack: options.ack, flight, events, caller })
-        .await?;
-    let kept = kept.first().cloned().unwrap_or_default();
-    Ok(added(imported, &kept))
+    }
+}
+
+/// The second half of an add whose layout is complete.
+async fn keep_parts(
+    ctx: &Context,
+    imported: &Imported,
+    LayoutPlan { id, scheme, .. }: &LayoutPlan,
+    options: &AddOptions,
+    events: &mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<Added, Failure> {
+    let mut wish =
+        PinAddRequest { origin: Some(ctx.cluster.node), ..pin_of(ctx, imported, options) };
+    if !scheme.code.is_erasure() {
+        // The defaults may have changed since the import began.
+        (wish.replicas_min, wish.replicas_max) = (Some(scheme.replicas.0), Some(scheme.replicas.1));
+    }
+    let news = ctx.cluster.pin_news.wait_for(&wish.cid);
+    let claim =
+        Awaited { owner: ctx.owner(caller)?, source: wish.source, name: wish.name.clone(), news };
+    let pin = put_claim(ctx, wish, caller).await;
+    if let Err(error) = &pin {
+        give_up(ctx, *id, error).await;
+    }
+    let pin = pin?;
+    let (index, claims_beside, dropped) =
+        (pin.revision, pin.claim_count.saturating_sub(1), pin.dropped.clone());
+    claim.news.knows(index);
+    let _ = events.try_send(AddEvent::Committed { index });
+    let pin = wait_for_copies(ctx, pin, &claim, events)
+        .await
+        .map_err(|it| it.after_commit(&imported.root))?;
+    let (copies, needed, _) = claim.stands(&pin);
+    Ok(added(
+        imported,
+        &Kept { copies, unverified: 0, needed, index: Some(index), claims_beside, dropped },
+    ))
 }
 
 /// Pins roots whose blocks are all durable here. A single small one is pushed. Otherwise all of them are leased before
@@ -299,68 +348,6 @@ async fn judge_lease(ctx: &Context, line: Line<PinInfo>) -> LeaseVerdict {
     }
 }
 
-/// Waits until the minimum of copies is durable and no holder has been found without what it reports.
-pub async fn wait_for_true_copies(
-    ctx: &Context,
-    mut pin: PinInfo,
-    claim: &Awaited,
-    events: &mpsc::Sender<AddEvent>,
-) -> Result<(PinInfo, Shown), Failure> {
-    loop {
-        pin = wait_for_copies(ctx, pin, claim, events).await?;
-        let shown = holders_show(ctx, &pin).await;
-        if shown != Shown::Untrue {
-            return Ok((pin, shown));
-        }
-        pin = ctx.ask::<ops::PinStatus>(CidRequest { cid: pin.cid }).await?;
-    }
-}
-
-/// Waits until the minimum of copies is durable, or until it can't be any more.
-async fn wait_for_copies(
-    ctx: &Context,
-    mut pin: PinInfo,
-    claim: &Awaited,
-    events: &mpsc::Sender<AddEvent>,
-) -> Result<PinInfo, Failure> {
-    let (mut told, mut estimate) = (None, Estimate::default());
-    let mut answered = Instant::now();
-    loop {
-        let (copies, needed, status) = claim.stands(&pin);
-        if told != Some(copies) {
-            told = Some(copies);
-            let event = AddEvent::Replicated { copies, needed, bytes: None, total_bytes: None };
-            let _ = events.try_send(event);
-        }
-        if copies >= needed {
-            return Ok(pin);
-        }
-        if status == PinStatusKind::Failed {
-            return Err(replication_failure(&pin));
-        }
-        let known = PinWaitRequest::after(&pin);
-        let changed = tokio::select! {
-            biased;
-            changed = pin_change(ctx, &known, Instant::now(), &claim.news, pin.clone()) => changed,
-            () = events.closed() => {
-                let message = "the caller stopped waiting for the replicas";
-                return Err(failure(Code::Cancelled, message.into()));
-            }
-            never = report_transfer(ctx, &pin, (copies, needed), &mut estimate, events) => match never {},
-        };
-        match changed {
-            Ok(now) => {
-                answered = Instant::now();
-                pin = now;
-            }
-            Err(failure) if failure.code.is_retryable() && answered.elapsed() < LOOK_PATIENCE => {
-                tokio::time::sleep(LOOK_AGAIN).await;
-            }
-            Err(failure) => return Err(failure),
-        }
-    }
-}
-
 /// Until when blocks that are uploaded now without a pin are kept.
 pub(crate) fn grace_ends_ms(ctx: &Context) -> Option<u64> {
     grace_deadline(ctx.clock.wall_ms(), ctx.gc_grace_ms)
@@ -400,24 +387,6 @@ async fn release_unpinned(ctx: &Context, leases: impl Iterator<Item = (Cid, Leas
     }
 }
 
-/// A claim whose copies are waited for.
-pub struct Awaited {
-    pub owner: Owner,
-    pub source: Source,
-    pub name: String,
-    pub news: Waiting,
-}
-
-impl Awaited {
-    /// Durable copies that count for it, the fewest that satisfy it, and how it is; others may want more.
-    fn stands(&self, pin: &PinInfo) -> (u16, u16, PinStatusKind) {
-        match pin.claim_from(self.owner, self.source, &self.name) {
-            Some(claim) => (claim.copies, claim.replicas_min, claim.status),
-            None => (pin.durable_copies(), pin.replicas_min, pin.status),
-        }
-    }
-}
-
 fn added(imported: &Imported, kept: &Kept) -> Added {
     Added {
         root: imported.root.clone(),
@@ -433,44 +402,5 @@ fn added(imported: &Imported, kept: &Kept) -> Added {
         claims_beside: kept.claims_beside,
         dropped: kept.dropped.clone(),
         private: imported.root.is_private(),
-    }
-}
-
-fn replication_failure(pin: &PinInfo) -> Failure {
-    let reasons: Vec<String> = pin
-        .replicas
-        .iter()
-        .filter_map(|replica| match &replica.state {
-            ReplicaState::Failed { reason } => Some(format!("{}: {reason}", replica.node)),
-            _ => None,
-        })
-        .collect();
-    let message = format!(
-        "the pin is committed, but replication failed on the remaining holders; {} of {} \
-         replicas exist ({})",
-        pin.durable_copies(),
-        pin.replicas_min,
-        reasons.join("; ")
-    );
-    failure(Code::Replication, message)
-        .hint("the cluster keeps retrying at a low rate; `pin.status` shows the progress")
-}
-
-pub(crate) fn import_failure(error: &ImportError) -> Failure {
-    let message = with_causes(error);
-    match error {
-        ImportError::Read { .. } => failure(Code::Read, message)
-            .hint("nothing was pinned; add again once the file can be read"),
-        ImportError::Invalid { .. } => failure(Code::InvalidTree, message)
-            .hint(format!("nothing was added; rename it, or {}", Step::LeaveOut)),
-        ImportError::Store { code: Code::Full, .. } => failure(Code::Full, message).hint(
-            "unpin something, free disk space, or change storage.max or \
-                 storage.reserve; nothing was pinned",
-        ),
-        ImportError::Store { code: Code::Quota, reason } => {
-            failure(Code::Quota, reason.clone()).hint(OVER_QUOTA)
-        }
-        ImportError::Store { code, .. } => failure(*code, message).hint(DISK_FAILED),
-        ImportError::Cancelled => failure(Code::Cancelled, message),
     }
 }

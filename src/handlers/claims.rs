@@ -17,7 +17,7 @@ use ipfs_kit_core::{limits, query};
 
 use crate::claims::untyped::untyped_claims;
 use crate::here::protect_local_content;
-use crate::pins::{pin_status, pin_wait};
+use crate::pins::{pin_status, pin_wait, retry_layouts};
 use crate::private::pins::own_form;
 use crate::refusals::not_leader;
 use crate::{Caller, Context, failure};
@@ -61,6 +61,10 @@ impl Handles<ops::ClaimLs, Caller> for Context {
 impl Handles<ops::PinRecover, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let mut pin = pin_status(self, request.clone(), caller).await?;
+        if !pin.layouts.is_empty() {
+            retry_layouts(self, &pin.cid).await;
+            pin = pin_status(self, request.clone(), caller).await?;
+        }
         for attempt in 1..=RECOVER_ATTEMPTS {
             let failed = failed_holders(&pin);
             if failed.is_empty() {

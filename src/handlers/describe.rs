@@ -27,6 +27,7 @@ struct Histogram {
     buckets: BTreeMap<(u16, Option<u32>), (u64, u128)>,
     unsized_pins: u64,
     constrained_pins: u64,
+    shards: u64,
     after: Option<Cid>,
 }
 
@@ -36,7 +37,7 @@ impl Histogram {
         let (after, mut seen) = (self.after.clone(), 0);
         for pin in state.pins_after(after.as_ref()).take(SLICE) {
             let pin = pin.read();
-            let known = state.known_bytes(&pin.spec);
+            let known = state.replica_bytes(&pin.spec);
             let size_bytes = known.unwrap_or(ASSUMED_BYTES);
             let key = (pin.spec.replicas_max, size_bytes.checked_ilog2());
             let (count, bytes) = self.buckets.entry(key).or_default();
@@ -44,6 +45,7 @@ impl Histogram {
             *bytes += u128::from(size_bytes);
             self.unsized_pins += u64::from(known.is_none());
             self.constrained_pins += u64::from(!state.placements(&pin).is_empty());
+            self.shards += u64::from(state.is_shard(&pin.spec.cid));
             self.after = Some(pin.spec.cid);
             seen += 1;
         }
@@ -119,6 +121,7 @@ impl Handles<ops::ClusterDescribe, Caller> for Context {
             pins: histogram.groups(),
             unsized_pins: histogram.unsized_pins,
             constrained_pins: histogram.constrained_pins,
+            shards: histogram.shards,
         })
     }
 }

@@ -3,6 +3,7 @@
 mod compacting;
 mod export;
 mod loading;
+mod split;
 pub mod upkeep;
 
 use std::collections::BTreeSet;
@@ -88,7 +89,7 @@ fn restricted(query: Query, state: &ClusterState, visibility: Visibility) -> Que
         .filter(|root| keeps || !state.claims(root).iter().any(|it| visibility.shows(it.owner)))
         .map(|root| root.to_string())
         .collect();
-    let internal = [Owner::Index, Owner::Files].into_iter().filter(|_| !keeps);
+    let internal = [Owner::Index, Owner::Files, Owner::Parts].into_iter().filter(|_| !keeps);
     query.restricted(keeps, users.into_iter().map(Owner::User).chain(internal), roots)
 }
 

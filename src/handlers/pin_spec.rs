@@ -1,12 +1,18 @@
 //! Validating a request to pin, and filling in its defaults.
 
+use std::collections::BTreeMap;
+
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::hint::Step;
+use ipfs_kit_core::layout::{self, Scheme};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_core::pin::{PinSpec, direct};
+use ipfs_kit_core::remote::marks;
+use ipfs_kit_core::replicas::groups::{Shortage, check_scheme};
 use ipfs_kit_core::replicas::placement::capacity;
 use ipfs_kit_core::setting::config::Config;
 use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};
@@ -28,12 +34,8 @@ pub fn wanted(
             .hint("upgrade the other members first; `cluster.programs` shows their versions"));
     }
     let constraint = request.constraint;
-    // Nobody asked for a number: a cluster that is still small does what it can, and says so.
-    let may_lower = request.replicas_min.is_none() && request.replicas_max.is_none();
-    let defaults = state.config().map_or(ctx.replicas, Config::replicas);
-    let max = request.replicas_max.or(request.replicas_min).unwrap_or(defaults.1);
-    let min = request.replicas_min.unwrap_or(defaults.0.min(max));
-    let min = if may_lower { min.min(capacity(state.members(), &constraint).max(1)) } else { min };
+    let (min, max) =
+        wanted_replicas(ctx, state, (request.replicas_min, request.replicas_max), &constraint);
     let ends_ms = request.expires_in_ms.map(|life_ms| now_ms.saturating_add(life_ms));
     // A time by the caller's clock. If cluster time is ahead of the clocks, confirming them moves it back.
     let behind_ms = state.time().ahead_ms().min(0).unsigned_abs();
@@ -58,5 +60,64 @@ pub fn wanted(
     check_pin(&spec, &[])
         .and_then(|()| check_constraint(&constraint))
         .map_err(|refusal| refusal_failure(&refusal))?;
+    check_layout(state, &spec, &constraint)?;
     Ok((spec, constraint))
+}
+
+/// The minimum and the target of replicas, with the cluster's defaults.
+pub(crate) fn wanted_replicas(
+    ctx: &Context,
+    state: &ClusterState,
+    (min, max): (Option<u16>, Option<u16>),
+    constraint: &Constraint,
+) -> (u16, u16) {
+    // Nobody asked for a number: a cluster that is still small does what it can, and says so.
+    let may_lower = min.is_none() && max.is_none();
+    let defaults = state.config().map_or(ctx.replicas, Config::replicas);
+    let max = max.or(min).unwrap_or(defaults.1);
+    let min = min.unwrap_or(defaults.0.min(max));
+    (if may_lower { min.min(capacity(state.members(), constraint).max(1)) } else { min }, max)
+}
+
+pub(crate) fn check_has_members(
+    is_standalone: bool,
+    metadata: &BTreeMap<String, String>,
+) -> Result<(), Failure> {
+    match is_standalone && layout::Code::of(metadata).is_some() {
+        true => Err(failure(Code::TooFewHolders, "a standalone node cannot spread a pin".into())
+            .hint(Step::Join.words())),
+        false => Ok(()),
+    }
+}
+
+fn check_layout(
+    state: &ClusterState,
+    spec: &PinSpec,
+    constraint: &Constraint,
+) -> Result<(), Failure> {
+    let Some(code) = layout::Code::of(&spec.metadata) else { return Ok(()) };
+    check_has_members(state.is_standalone(), &spec.metadata)?;
+    if direct::is_direct(&spec.metadata) {
+        return Err(
+            failure(Code::Usage, "a direct pin cannot be spread".into()).hint("pin it recursively")
+        );
+    }
+    if !state.level().has(Feature::Layouts) {
+        return Err(failure(Code::Conflict, "not all members support spread pins yet".into())
+            .hint("upgrade the other members first; `cluster.programs` shows their versions"));
+    }
+    let scheme = Scheme::new(code, (spec.replicas_min, spec.replicas_max), constraint.clone());
+    // The other options of a pin can be changed while some of its holders are lost.
+    match state.layouts().target(&spec.cid, &scheme).is_some() || marks::is_archived(&spec.metadata)
+    {
+        true => Ok(()),
+        false => check_scheme(state, &scheme).map_err(shortage_failure),
+    }
+}
+
+pub(crate) fn shortage_failure(shortage: Shortage) -> Failure {
+    failure(Code::TooFewHolders, shortage.to_string()).hint(match shortage {
+        Shortage::Domains { .. } => "use fewer shards, or add workers; members in one zone, or without a zone on one host, are one domain (`node.ls`)",
+        Shortage::Members { .. } => "request fewer replicas, or add workers: `cluster.token.create`",
+    })
 }

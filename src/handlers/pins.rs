@@ -20,6 +20,7 @@ use ipfs_kit_core::command::{Op, Outcome, Placed, PlacedClaim, Upsert};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::LayoutOp;
 use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{
@@ -76,6 +77,10 @@ impl PassedOver {
             fleet.ignore_zones();
         }
         fleet
+    }
+
+    pub fn members(&self) -> BTreeSet<NodeId> {
+        &self.distrusted | &self.away
     }
 
     pub fn contains(&self, node: NodeId) -> bool {
@@ -442,11 +447,23 @@ impl Handles<ops::PinAdd, Caller> for Context {
             }
             _ => error,
         })?;
+        retry_layouts(self, &cid).await;
         let pin = committed_pin(self, &cid, caller)?;
         if is_marked_later {
             tell_holders(self, &pin).await;
         }
         Ok(PinInfo { dropped, still_public: is_still_public(self, &cid), ..pin })
+    }
+}
+
+/// On the leader: a user who pins a root again, or asks for its recovery, may have brought what its layouts lack.
+pub(crate) async fn retry_layouts(ctx: &Context, root: &Cid) {
+    let failed = |state: &ClusterState| {
+        Vec::from_iter(state.layouts().of(root).map(|it| it.0).filter(|id| state.may_retry(*id)))
+    };
+    for id in ctx.consensus().state.read(failed) {
+        // The pin's status shows if this has failed.
+        drop(Box::pin(ctx.submit_to_see(LayoutOp::Retry(id).into(), ctx.leader_caller())).await);
     }
 }
 

@@ -149,9 +149,11 @@ pub async fn blocks_of_pin(ctx: &Context, cids: &[ParsedCid]) -> FromRemotes {
     let Some(first) = cids.first() else { return FromRemotes::default() };
     let blocks = blocks_of(ctx, first.into(), ctx.local_caller()).await;
     match (Blocks { purpose: Purpose::Warm, ..blocks }).find(cids.to_vec()).await {
-        Ok(blocks) => FromRemotes { blocks, has_failed: false },
+        Ok(blocks) => FromRemotes { blocks, ..FromRemotes::default() },
         // The members have just been asked, and the transfer reports on them.
-        Err(error) => FromRemotes { blocks: Vec::new(), has_failed: error.has_remote_failed() },
+        Err(error) => {
+            FromRemotes { has_failed: error.has_remote_failed(), ..FromRemotes::default() }
+        }
     }
 }
 

@@ -57,10 +57,14 @@ pub enum Shown {
 /// Has the holders of a pin whose content is here show that they have it.
 pub(crate) async fn holders_show(ctx: &Context, pin: &PinInfo) -> Shown {
     let holders = Vec::from_iter(pin.durable_on().filter(|node| *node != ctx.cluster.node));
+    if pin.split && pin.unavailable {
+        return Shown::NotAll(pin.durable_copies());
+    }
     if holders.is_empty() {
         return Shown::All;
     }
-    let Some(questions) = questions(ctx, direct::scope(&pin.cid, pin.direct)).await else {
+    let Some(questions) = questions(ctx, direct::scope(&pin.cid, pin.direct || pin.split)).await
+    else {
         return Shown::NotAll(holders.len() as u16);
     };
     let asked = holders.iter().map(|node| ask_for_proof(ctx, *node, &questions));

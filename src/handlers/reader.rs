@@ -15,6 +15,7 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_content::private::Audience;
 use ipfs_kit_content::read::Lookahead;
 use ipfs_kit_content::walk::Visited;
 use ipfs_kit_core::access::Secret;
@@ -26,6 +27,7 @@ use tokio::sync::{Mutex, Semaphore};
 
 use crate::content::{read_failure, sources};
 use crate::deny::denylist;
+use crate::layouts::has_layouts;
 use crate::refusals::stopping;
 use crate::{Context, failure};
 
@@ -165,6 +167,20 @@ impl Reader for NodeReader {
     fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes> {
         let read = self.ctx.blocks.get_unverified(self.access.key(cid));
         read.inspect_err(|error| tracing::error!(%error, "a block can't be served")).ok()?
+    }
+
+    fn has_parts(&self) -> bool {
+        has_layouts(&self.ctx)
+    }
+
+    fn part_sizes(&self, mut cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, u64)>> {
+        cids.retain(|cid| Audience::of(cid).is_none());
+        Box::pin(async move { self.ctx.outside.remotes.part_sizes(&cids).await })
+    }
+
+    fn part_blocks(&self, mut cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, Bytes)>> {
+        cids.retain(|cid| Audience::of(cid).is_none());
+        Box::pin(async move { self.ctx.outside.remotes.part_blocks(&cids).await.blocks })
     }
 
     fn stored_range(

@@ -42,6 +42,11 @@ pub trait Blocks {
     fn is_late(&self) -> bool {
         false
     }
+
+    /// Whether missing blocks only mean fewer facts, because no other holder has more.
+    fn is_partial(&self) -> bool {
+        false
+    }
 }
 
 /// Answers the first questions, at least one; `None` where blocks are missing.
@@ -56,7 +61,7 @@ pub fn answer(blocks: &dyn Blocks, questions: &[Question]) -> Vec<Option<Descrip
         if answer_bytes > ANSWER_BYTES_MAX || blocks.is_late() && !answers.is_empty() {
             break;
         }
-        answers.push(Some(description).filter(|_| !reader.lacks.take()));
+        answers.push(Some(description).filter(|_| !reader.lacks.take() || blocks.is_partial()));
         if reader.spent.get() > PASS_BYTES_MAX {
             break;
         }

@@ -148,6 +148,7 @@ pub fn owner_name(owner: Owner) -> std::borrow::Cow<'static, str> {
         Owner::Cluster => "cluster".into(),
         Owner::Index => "index".into(),
         Owner::Files => "files".into(),
+        Owner::Parts => "parts".into(),
         Owner::Node(node) => node.to_string().into(),
         Owner::User(user) => user.to_string().into(),
     }

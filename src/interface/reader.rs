@@ -41,6 +41,21 @@ pub trait Reader: Send + Sync {
     /// A stored block for a peer, which verifies it; only its checksum is checked. It blocks the thread.
     fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes>;
 
+    /// Whether the cluster has spread or erasure-coded pins, whose blocks no single node stores.
+    fn has_parts(&self) -> bool {
+        false
+    }
+
+    /// The sizes of those of these blocks that are in their parts.
+    fn part_sizes(&self, _cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, u64)>> {
+        Box::pin(async { Vec::new() })
+    }
+
+    /// The first of such blocks and some of the others, past the cache.
+    fn part_blocks(&self, _cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, Bytes)>> {
+        Box::pin(async { Vec::new() })
+    }
+
     /// Bytes of a stored block, which do not keep the rest of it in memory. `None`: it is no longer stored.
     fn stored_range(
         &self,

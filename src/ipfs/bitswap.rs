@@ -22,6 +22,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, Sleep};
 
 mod effects;
+mod elsewhere;
 mod handler;
 mod inbound;
 mod missing;
@@ -48,6 +49,21 @@ pub trait BlockSource: Send + Sync + 'static {
     }
     /// The bytes of a block that is served. It may block the thread.
     fn read(&self, cid: &Cid) -> Option<Bytes>;
+
+    /// Whether [`BlockSource::locate`] may find anything. It must not wait.
+    fn can_fetch(&self) -> bool {
+        false
+    }
+
+    /// The sizes of those of these blocks that are not stored, and can be fetched.
+    fn locate(&self, _cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, u64)>> {
+        Box::pin(async { Vec::new() })
+    }
+
+    /// The first of such blocks and some of the others, which may be denied ones.
+    fn fetch(&self, _cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, Bytes)>> {
+        Box::pin(async { Vec::new() })
+    }
 }
 
 /// The settings of a [`Behaviour`].
@@ -133,7 +149,9 @@ pub struct Behaviour {
     /// The peer with which the next recheck of missing blocks starts; `None` is the first.
     recheck_from: Option<PeerId>,
     actions: VecDeque<ToSwarm<Event, (handler::Channel, outbound::Outgoing)>>,
-    /// The server's batches in flight.
+    /// The peers for which blocks are being located.
+    deferred: BTreeMap<PeerId, elsewhere::Deferred>,
+    /// The server's batches and those lookups, while they are in flight.
     batches: FuturesUnordered<BoxFuture<'static, serve::Progress>>,
     readers: Arc<Semaphore>,
     receive_memory: Arc<Semaphore>,
@@ -154,6 +172,7 @@ impl Behaviour {
             source: config.source,
             peers: BTreeMap::new(),
             recheck_from: None,
+            deferred: BTreeMap::new(),
             actions: VecDeque::new(),
             batches: FuturesUnordered::new(),
             readers: Arc::new(Semaphore::new(serve::READERS)),

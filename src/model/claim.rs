@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::constraint::Constraint;
 use crate::id::NodeId;
+use crate::layout::{self, Code, Scheme};
 use crate::pin::{Pin, PinSpec, direct};
 use crate::remote::marks;
 
@@ -60,9 +61,16 @@ pub enum Owner {
     Files,
     /// A named user.
     User(UserId),
+    /// The layouts of spread and erasure-coded pins, for their parts.
+    Parts,
 }
 
 impl Owner {
+    /// Whether the cluster makes its claims by itself, and users do not list them.
+    pub fn is_internal(self) -> bool {
+        matches!(self, Self::Index | Self::Files | Self::Parts)
+    }
+
     /// The named user that it is.
     pub fn user(self) -> Option<UserId> {
         if let Self::User(user) = self { Some(user) } else { None }
@@ -77,6 +85,7 @@ impl fmt::Display for Owner {
             Self::Index => f.write_str("the index"),
             Self::Files => f.write_str("the mutable files"),
             Self::User(user) => user.fmt(f),
+            Self::Parts => f.write_str("a layout"),
         }
     }
 }
@@ -136,7 +145,8 @@ impl Claim {
 
     /// The only claim on a root, which its pin tells of.
     pub fn only(pin: &Pin, owner: Owner, id: ClaimId, constraint: Option<&Constraint>) -> Self {
-        let claim = Self::anywhere(&pin.spec, owner, id, pin.created_ms);
+        let mut claim = Self::anywhere(&pin.spec, owner, id, pin.created_ms);
+        layout::set_split(&mut claim.metadata, false);
         Self { constraint: constraint.cloned().unwrap_or_default(), ..claim }
     }
 
@@ -148,6 +158,18 @@ impl Claim {
     /// Whether it keeps only the root block.
     pub fn is_direct(&self) -> bool {
         direct::is_direct(&self.metadata)
+    }
+
+    /// How it wants its parts kept, if it wants parts.
+    pub fn scheme(&self) -> Option<Scheme> {
+        let code =
+            Code::of(&self.metadata).filter(|_| self.replicas_max > 0 && !self.is_direct())?;
+        Some(Scheme::new(code, (self.replicas_min, self.replicas_max), self.constraint.clone()))
+    }
+
+    /// Whether it wants replicas of the whole DAG.
+    pub fn wants_whole(&self) -> bool {
+        self.replicas_max > 0 && !self.is_direct() && Code::of(&self.metadata).is_none()
     }
 
     /// The remotes on which it wants a copy.

@@ -120,13 +120,15 @@ pub enum Feature {
     Private,
     /// Remotes can be encrypted.
     EncryptedRemotes,
+    /// Pins can be spread and erasure-coded.
+    Layouts,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(16);
+    pub const KNOWN: Self = Self(17);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -169,6 +171,7 @@ impl Level {
             | Feature::Pushes => 14,
             Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
             Feature::Delegation | Feature::Private | Feature::EncryptedRemotes => 16,
+            Feature::Layouts => 17,
         };
         self.0 >= since
     }

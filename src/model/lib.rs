@@ -18,6 +18,7 @@ pub mod health;
 pub mod hint;
 pub mod id;
 pub mod index;
+pub mod layout;
 pub mod level;
 pub mod limits;
 pub mod member;

@@ -269,3 +269,19 @@ impl Row for Member {
         true
     }
 }
+
+/// A failure domain: replicas in one of them fail together.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Domain<'a> {
+    Zone(&'a str),
+    Host(&'a [u8]),
+    Own(NodeId),
+}
+
+impl<'a> Domain<'a> {
+    /// A member's zone and its host. Without a zone, the host stands for both.
+    pub fn of(member: &'a Member, host: Option<&'a [u8]>) -> [Self; 2] {
+        let host = host.map_or(Self::Own(member.id), Self::Host);
+        [if member.spec.zone.is_empty() { host } else { Self::Zone(&member.spec.zone) }, host]
+    }
+}

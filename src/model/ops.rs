@@ -33,6 +33,7 @@ mod follows;
 mod index;
 mod keys;
 mod later;
+mod layouts;
 mod many;
 mod members;
 mod moves;
@@ -111,6 +112,10 @@ pub use keys::{
     IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRenameRequest,
     KeyRenamed, KeyRequest,
 };
+pub use layouts::{
+    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutContent, LayoutPlan, LayoutStep,
+    LayoutStepRequest, LayoutStepped, PartHolders, PartLocateRequest, PartLocations, PartPlace,
+};
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
     HostRequest, Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, Receipt,
@@ -137,8 +142,8 @@ pub use pin_sizes::{PinSizeList, PinnedRoot, ReplicaSize, SIZES_MAX, SizesReques
 pub use pin_summary::{NamespaceCount, PinSummary};
 pub use pin_wait::PinWaitRequest;
 pub use pins::{
-    Assignment, ClaimInfo, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
-    PinRmRequest, PinStatusKind, PinsAdopted, ReplicaInfo,
+    Assignment, ClaimInfo, LayoutInfo, LayoutState, PinInfo, PinKnownRequest, PinLsRequest,
+    PinPage, PinRemoved, PinRmRequest, PinStatusKind, PinsAdopted, ReplicaInfo,
 };
 pub use private::{
     FilesPrivateRequest, PrivateDefaultRequest, PrivateDefaults, ShareCreateRequest, ShareCreated,

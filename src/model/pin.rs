@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{Cid, NodeId};
-use crate::limits;
+use crate::{layout, limits};
 
 pub mod desire;
 pub mod direct;
@@ -54,6 +54,11 @@ pub struct PinSpec {
 }
 
 impl PinSpec {
+    /// What one replica takes, given the measured size of the content. The root block of a split pin counts as nothing.
+    pub fn replica_bytes(&self, measured: Option<u64>) -> Option<u64> {
+        if layout::is_split(&self.metadata) { Some(0) } else { measured.or(self.size_bytes) }
+    }
+
     /// Whoever asks anew for what is pinned need not know what the content is and where it came from.
     pub fn keep_what_is_known(&mut self, before: &Self) {
         self.origin = self.origin.or(before.origin);
@@ -71,6 +76,12 @@ pub struct Replica {
     pub granted: u64,
     /// What the holder has said.
     pub state: ReplicaState,
+}
+
+impl Replica {
+    pub fn is_assigned(&self) -> bool {
+        self.state == ReplicaState::Assigned
+    }
 }
 
 /// The state of a replica on its holder.

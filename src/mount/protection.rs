@@ -8,6 +8,7 @@ use ipfs_kit_client::{Client, Error};
 use ipfs_kit_model::claim::Owner;
 use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::layout::LAYOUT_KEY;
 use ipfs_kit_model::ops::{
     CidRequest, Nothing, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinSet, PinSetRequest,
     PinStatus, Status, StoreLease, StoreLeaseRequest, Whoami,
@@ -127,7 +128,7 @@ async fn claim_request(
 ) -> Result<PinAddRequest, Unprotected> {
     let (root, metadata) =
         (&snapshot.root, [(marks::REMOTE_KEY, marks::NO_REMOTE), (PUBLIC_KEY, "false")]);
-    let request = PinAddRequest {
+    let mut request = PinAddRequest {
         expires_in_ms: Some(LIFETIME_MS),
         metadata: metadata.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
         private: snapshot.files_are_private,
@@ -147,6 +148,8 @@ async fn claim_request(
     }
     let claim = pin.claims.into_iter().find(|it| !it.direct && it.replicas_max > 0);
     let claim = claim.ok_or(Unprotected::Archived(pin.cid))?;
+    // Otherwise it would ask for whole replicas.
+    request.metadata.extend(claim.layout.map(|code| (LAYOUT_KEY.to_owned(), code.to_string())));
     Ok(PinAddRequest {
         replicas_min: Some(claim.replicas_min),
         replicas_max: Some(claim.replicas_max),

@@ -22,6 +22,7 @@ use ipfs_kit_handlers::Context;
 use ipfs_kit_handlers::context::Holders;
 use ipfs_kit_handlers::holders::Members;
 use ipfs_kit_joining::Joining;
+use ipfs_kit_layouts::Layouts;
 use ipfs_kit_names::{Announcer, Follows, Names};
 use ipfs_kit_overview::Monitor;
 use ipfs_kit_remotes::Remotes;
@@ -35,6 +36,7 @@ struct Operations {
     files: ServiceRef<Files>,
     follows: ServiceRef<Follows>,
     joining: ServiceRef<Joining>,
+    layouts: ServiceRef<Layouts>,
     monitor: ServiceRef<Monitor>,
     names: ServiceRef<Names>,
     remotes: ServiceRef<Remotes>,
@@ -54,6 +56,7 @@ pub fn over(parts: Parts) -> Arc<dyn NodeService> {
             announcer: Announcer::service(ctx.clone()),
             follows: Follows::service(ctx.clone()),
             joining: Joining::service(ctx.clone(), files.clone()),
+            layouts: Layouts::service(ctx.clone()),
             monitor: Monitor::service(ctx.clone(), alerts.clone()),
             names: Names::service(ctx.clone()),
             standalone: Standalone::service(ctx.clone()),

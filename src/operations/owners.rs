@@ -88,7 +88,8 @@ unary! {
         ClusterRebalanceStart ClusterRebalanceStatus ClusterRebalanceStop ClusterTime ClusterTimeConfirm
         ContentLs ContentStat DagStat DenyAdd DenyImport DenyLocalLs DenyLocalRm DenyLs DenyRm DenyStage
         Health Id IndexDescribe IndexFind IndexFlush
-        IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify LeaderShow
+        IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify
+        LayoutBegin LayoutUpdate LeaderShow
         LeaderTransfer NodeClock NodeDisks NodeCordon NodeDrain NodeForecast NodeJoin NodeKnown NodeLeave NodeLs
         NodeMoving NodeProbe NodeReach NodeReceipt NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon
         NodeHost NodeRetire PinAdd PinAdopt
@@ -106,6 +107,8 @@ unary! {
     follows, direct: PinFollowResolve PinFollows;
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
     joining, direct: PinLocalLs PinLocalRm;
+    layouts, direct: LayoutLocate;
+    layouts, queued: LayoutBuild;
     monitor, direct: Actors ClusterOverview Metrics OverviewOfMaster OverviewReadings PinSummarize Status;
     names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow SiteGateway SiteLs;
     names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm

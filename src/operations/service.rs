@@ -25,6 +25,7 @@ use ipfs_kit_handlers::adding::judge;
 use ipfs_kit_handlers::index::upkeep::flush_as_leader;
 use ipfs_kit_handlers::jobs::batch::do_batch;
 use ipfs_kit_handlers::jobs::do_job;
+use ipfs_kit_handlers::layouts::has_layouts;
 use ipfs_kit_handlers::private::blocks_of_pin;
 use ipfs_kit_handlers::{Caller, Services};
 use ipfs_kit_remotes::reads::note_read;
@@ -144,8 +145,11 @@ impl NodeService for Operations {
         ];
         if let Some(standalone) = &self.standalone {
             all.extend([standalone.spec(consensus), self.alerts()]);
-        } else if ctx.holdings.has_to_offer() || ctx.former.is_some() {
-            all.push(self.joining.spec(consensus));
+        } else {
+            all.push(self.layouts.spec(consensus));
+            if ctx.holdings.has_to_offer() || ctx.former.is_some() {
+                all.push(self.joining.spec(consensus));
+            }
         }
         if ctx.announce != Announce::None {
             all.push(self.announcer.spec(consensus));
@@ -184,7 +188,15 @@ impl Services for Operations {
 
 impl RemoteReader for Operations {
     fn has_remotes(&self) -> bool {
-        self.remotes.current().has_remotes()
+        has_layouts(&self.ctx) || self.remotes.current().has_remotes()
+    }
+
+    fn part_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
+        Box::pin(async move { self.layouts.current().blocks(cids, false).await })
+    }
+
+    fn part_sizes<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, Vec<(BlockCid, u64)>> {
+        Box::pin(async move { self.layouts.current().sizes(cids).await })
     }
 
     fn stored_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, Vec<BlockCid>> {
@@ -192,7 +204,16 @@ impl RemoteReader for Operations {
     }
 
     fn remote_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
-        Box::pin(async move { self.remotes.current().remote_blocks(cids).await })
+        Box::pin(async move {
+            let (from_parts, remotes) =
+                (self.layouts.current().blocks(cids, true).await, self.remotes.current());
+            if from_parts.blocks.iter().any(|(cid, _)| Some(cid) == cids.first())
+                || !remotes.has_remotes()
+            {
+                return from_parts;
+            }
+            FromRemotes { parts: from_parts.parts, ..remotes.remote_blocks(cids).await }
+        })
     }
 
     fn private_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {

@@ -6,8 +6,6 @@ use ipfs_kit_content::links::LinksError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("the erasure code must be K+M, with 2 to 32 data shards and 1 to 8 parity shards")]
-    Code,
     #[error(transparent)]
     Links(#[from] LinksError),
     #[error(transparent)]

@@ -1,17 +1,20 @@
 //! The data and parity parts that were coded together.
 
+use std::sync::Arc;
+
 use ipfs_kit_content::cid::{Block, Cid, cid_v1_raw};
 use ipfs_kit_content::private;
 
 use crate::code::{ALIGNMENT_BYTES, PARITY_BLOCK_BYTES};
 use crate::{Code, Entry, Error, Part};
 
+/// Clones share the lists.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Group {
     code: Code,
-    parts: Vec<Part>,
+    parts: Arc<[Part]>,
     /// The shard and position of each block, in the order of their multihashes.
-    by_hash: Vec<(u8, u16)>,
+    by_hash: Arc<[(u8, u16)]>,
 }
 
 impl Group {
@@ -40,7 +43,7 @@ impl Group {
             by_hash.extend((0..part.entries.len() as u16).map(|at| (part.shard, at)));
         }
         by_hash.sort_by_key(|place| entry(&parts, *place).cid.hash());
-        Self { code, parts, by_hash }
+        Self { code, parts: parts.into(), by_hash: by_hash.into() }
     }
 
     pub fn code(&self) -> Code {

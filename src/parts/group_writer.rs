@@ -14,6 +14,7 @@ use crate::{Code, Error, Group, Part};
 
 /// So that a parity part, which can be twice as long, stays below [`BLOCKS_MAX`].
 const PART_BYTES_MAX: u64 = 1 << 30;
+const GROUPS_PER_SIZE: u64 = 256;
 
 pub(crate) struct GroupWriter {
     code: Code,
@@ -25,6 +26,9 @@ pub(crate) struct GroupWriter {
     listed: BTreeSet<Cid>,
     /// The sum of the blocks' sizes, with a minimum for each.
     weight: u64,
+    /// The part size doubles after every [`GROUPS_PER_SIZE`] groups, up to this.
+    pub(crate) part_bytes_max: u64,
+    groups: u64,
 }
 
 impl GroupWriter {
@@ -38,6 +42,8 @@ impl GroupWriter {
             pending: vec![BytesMut::new(); code.data()],
             listed: BTreeSet::new(),
             weight: 0,
+            part_bytes_max: 0,
+            groups: 0,
         }
     }
 
@@ -76,7 +82,13 @@ impl GroupWriter {
         {
             self.encode(PARITY_BLOCK_BYTES.min(left as usize), parity)?;
         }
-        let full = std::mem::replace(self, Self::new(self.code, self.audience, self.part_bytes));
+        let Self { code, audience, mut part_bytes, part_bytes_max, groups, .. } = *self;
+        if (groups + 1).is_multiple_of(GROUPS_PER_SIZE) && 2 * part_bytes <= part_bytes_max {
+            part_bytes *= 2;
+        }
+        let next =
+            Self { part_bytes_max, groups: groups + 1, ..Self::new(code, audience, part_bytes) };
+        let full = std::mem::replace(self, next);
         Ok(Some(Group::new(self.code, full.parts)))
     }
 
@@ -85,7 +97,13 @@ impl GroupWriter {
     fn is_boundary(&self, last: &Cid, weight: u64) -> bool {
         let half = self.part_bytes * self.code.data() as u64 / 2;
         let draw = last.hash().digest().first_chunk().map_or(0, |it| u64::from_be_bytes(*it));
-        self.weight >= 4 * half || self.weight > half && draw % half < weight
+        (self.weight >= 4 * half || self.weight > half && draw % half < weight) && self.is_even()
+    }
+
+    /// Parity is as long as the longest shard. So a group of few blocks goes on until that is near the average.
+    fn is_even(&self) -> bool {
+        let lens = || self.parts[..self.code.data()].iter().map(Part::len_bytes);
+        8 * lens().max().unwrap_or(0) * self.code.data() as u64 <= 9 * lens().sum::<u64>()
     }
 
     /// Makes the next block of each parity shard.

@@ -13,9 +13,9 @@ mod splitter;
 #[cfg(test)]
 mod tests;
 
-pub use code::Code;
 pub use error::Error;
 pub use group::Group;
+pub use ipfs_kit_model::layout::Code;
 pub use part::{Entry, Part};
 pub use rebuild::Rebuild;
 pub use splitter::{Output, Splitter};

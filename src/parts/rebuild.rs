@@ -13,23 +13,23 @@ use crate::{Entry, Error, Group};
 const RANGE_BYTES_MAX: u64 = 2 << 20;
 
 /// A block to rebuild: the CID that was asked for, its shard and its entry.
-type Target<'a> = (Cid, usize, &'a Entry);
+type Target = (Cid, usize, Entry);
 
 /// A plan: fetch its [inputs](Self::inputs), and then [run](Self::run) it.
 #[derive(Debug)]
-pub struct Rebuild<'a> {
-    group: &'a Group,
-    targets: Vec<Target<'a>>,
+pub struct Rebuild {
+    group: Group,
+    targets: Vec<Target>,
     range: Range<u64>,
     /// As many shards as the code has data shards.
     sources: Vec<usize>,
 }
 
-impl<'a> Rebuild<'a> {
+impl Rebuild {
     /// Plans for the `needed` block, and for those of the `other` lost ones that lie next to it. `is_available` says
     /// whether a block of a shard can be read.
     pub fn plan(
-        group: &'a Group,
+        group: &Group,
         needed: &Cid,
         other: &[Cid],
         is_available: impl Fn(usize, &Cid) -> bool,
@@ -37,7 +37,7 @@ impl<'a> Rebuild<'a> {
         let target = |cid: &Cid| {
             let lost =
                 group.find(cid).min_by_key(|(shard, entry)| is_available(*shard, &entry.cid));
-            lost.map(|(shard, entry)| (*cid, shard, entry))
+            lost.map(|(shard, entry)| (*cid, shard, *entry))
         };
         let first = target(needed).ok_or_else(|| Error::NotInGroup(Box::new(*needed)))?;
         let (mut targets, mut range) = (vec![first], first.2.range());
@@ -58,8 +58,8 @@ impl<'a> Rebuild<'a> {
     }
 
     fn of(
-        group: &'a Group,
-        targets: Vec<Target<'a>>,
+        group: &Group,
+        targets: Vec<Target>,
         range: Range<u64>,
         is_available: impl Fn(usize, &Cid) -> bool,
     ) -> Result<Self, Error> {
@@ -77,7 +77,7 @@ impl<'a> Rebuild<'a> {
             let (cid, available) = (Box::new(targets[0].0), sources.len());
             return Err(Error::TooFewShards { cid, available, needed });
         }
-        Ok(Self { group, targets, range, sources })
+        Ok(Self { group: group.clone(), targets, range, sources })
     }
 
     /// The blocks to fetch, each with its shard. Those at its end are also needed for the next range, so a repair keeps them.
@@ -91,7 +91,7 @@ impl<'a> Rebuild<'a> {
     /// Returns the verified blocks, the needed one first. `get` gives the verified inputs.
     pub fn run(&self, get: impl Fn(&Cid) -> Option<Bytes>) -> Result<Vec<Block>, Error> {
         let shards = self.decode(get)?;
-        let block = |(cid, shard, entry): &Target<'_>| {
+        let block = |(cid, shard, entry): &Target| {
             let shard = shards.get(shard).map_or(&[][..], |it| &it[self.within(entry)]);
             Block::verified(*cid, Bytes::copy_from_slice(shard)).map_err(Error::Rebuilt)
         };

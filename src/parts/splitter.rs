@@ -37,6 +37,13 @@ impl Splitter {
         }
     }
 
+    /// Lets the parts of leaves grow with the content, whose size need not be known.
+    #[must_use]
+    pub fn growing_to(mut self, part_bytes_max: u64) -> Self {
+        self.leaves.part_bytes_max = part_bytes_max;
+        self
+    }
+
     /// Takes the next verified block. Equal runs of blocks give equal groups, so the order must be reproducible.
     pub fn push(&mut self, block: &Block) -> Result<Vec<Output>, Error> {
         let (mut out, len_bytes) = (Vec::new(), block.data.len());

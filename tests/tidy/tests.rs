@@ -145,6 +145,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("actors/standalone/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/names/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/overview/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/layouts/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/remotes/Cargo.toml", BANNED_IN_HANDLERS),
     ("tests/launcher/Cargo.toml", &["tokio", "ipfs-kit-"]),
     ("simulations/Cargo.toml", &["libp2p", "axum", "getrandom", "ipfs-kit-net"]),

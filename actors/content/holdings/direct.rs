@@ -35,6 +35,15 @@ impl Holdings {
         })
     }
 
+    /// [`Holdings::roots`], each with whether only its root block is held.
+    pub fn root_scopes(&self) -> Vec<(Cid, bool)> {
+        let mut scopes = self.scopes();
+        self.local.read(|state| {
+            scopes.retain(|(root, _)| !state.pins().contains_key(root) || !state.is_internal(root))
+        });
+        scopes
+    }
+
     /// Everything held now, each with whether only its root block is.
     pub fn scopes(&self) -> Vec<(Cid, bool)> {
         let local: Vec<_> =

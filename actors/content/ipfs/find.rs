@@ -232,7 +232,8 @@ impl Deps {
                 Tier::Remote => {
                     let has_remote_failed =
                         search.outside.has_remote_failed || missed.has_remote_failed;
-                    search.outside = Missed { has_remote_failed, ..missed };
+                    let parts = missed.parts.or(search.outside.parts);
+                    search.outside = Missed { has_remote_failed, parts, ..missed };
                 }
                 Tier::Memory | Tier::Disk => {}
             }

@@ -16,6 +16,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_store::blocks::{BlockStore, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
+use tokio::sync::mpsc::error::TrySendError;
 
 use crate::api::{AddEvent, Attributes, ImportError, ImportSink, ImportSource};
 use crate::causes::with_causes;
@@ -100,6 +101,7 @@ pub fn verified(audience: Option<Audience>, blocks: Vec<Block>) -> Vec<VerifiedB
 struct StoreSink<'a> {
     /// None keeps nothing.
     blocks: Option<&'a BlockStore>,
+    forward: Option<&'a mpsc::Sender<Vec<Block>>>,
     events: &'a mpsc::Sender<AddEvent>,
     /// The code of the last failure.
     code: Cell<Code>,
@@ -123,9 +125,19 @@ impl BlockSink for StoreSink<'_> {
         self.put_many(vec![block])
     }
 
-    fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
+    fn put_many(&self, mut blocks: Vec<Block>) -> Result<(), SinkError> {
         if self.events.is_closed() {
             return Err(SinkError::new("cancelled"));
+        }
+        if let Some(forward) = self.forward {
+            blocks.iter_mut().for_each(|it| it.cid = private::key(self.plan.audience, &it.cid));
+            // The simulator runs jobs on the thread of its runtime, which must not wait.
+            return match forward.try_send(blocks) {
+                Err(TrySendError::Full(blocks)) => forward.blocking_send(blocks).is_ok(),
+                sent => sent.is_ok(),
+            }
+            .then_some(())
+            .ok_or_else(|| SinkError::new("cancelled"));
         }
         let Some(store) = self.blocks else { return Ok(()) };
         let put = store.put_until(&verified(self.plan.audience, blocks), self.plan.keep_until_ms);
@@ -140,9 +152,21 @@ pub fn import_blocking(
     blocks: &BlockStore,
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<Imported, ImportError> {
+    import_to(source, plan, blocks, events, None)
+}
+
+/// The same with [`super::Import::forward`].
+pub(super) fn import_to(
+    source: Box<dyn ImportSource>,
+    plan: &ImportPlan,
+    blocks: &BlockStore,
+    events: &mpsc::Sender<AddEvent>,
+    forward: Option<&mpsc::Sender<Vec<Block>>>,
+) -> Result<Imported, ImportError> {
     let kept = (plan.blocks != ImportedBlocks::Forgotten).then_some(blocks);
     let scratch = StoreScratch::new(blocks);
-    let sink = StoreSink { blocks: kept, events, code: Cell::new(Code::Store), plan, scratch };
+    let sink =
+        StoreSink { blocks: kept, forward, events, code: Cell::new(Code::Store), plan, scratch };
     let hashing = NonZero::new(plan.hash_threads).map_or(Hashing::Inline, Hashing::Threads);
     let progress = RefCell::new(Progress { files: 0, bytes: 0, told: (0, 0), events });
     let mut intake = Intake {
@@ -156,7 +180,7 @@ pub fn import_blocking(
     };
     let imported = source.drive(&mut intake).and_then(|()| intake.finish());
     let imported = imported.map_err(|error| refine(error, &sink))?;
-    if plan.blocks == ImportedBlocks::Stored {
+    if plan.blocks == ImportedBlocks::Stored && forward.is_none() {
         sync_import(blocks)?;
     }
     let event = AddEvent::Imported {

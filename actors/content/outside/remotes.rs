@@ -1,4 +1,4 @@
-//! The cluster's own remotes as a source of blocks. Locating a block needs a master, so the operations do the reading.
+//! The cluster's own remotes and parts as a source of blocks. Locating a block needs a master, so the operations do the reading.
 
 use std::collections::BTreeSet;
 use std::sync::Weak;
@@ -22,12 +22,29 @@ pub struct FromRemotes {
     pub blocks: Vec<(Cid, Bytes)>,
     /// Whether a remote that has the first one, or may have it, could not be read.
     pub has_failed: bool,
+    /// Why the first one did not come from a part that has it, or may have it.
+    pub parts: Option<PartsMiss>,
+}
+
+/// Why a block was not read from the parts of spread and erasure-coded pins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartsMiss {
+    /// No master has said whether it is in one.
+    Unlocated,
+    /// No holder has sent it, and it could not be rebuilt.
+    Unavailable,
 }
 
 /// Reads blocks from the remotes.
 pub trait RemoteReader: Send + Sync {
-    /// Whether there is a remote with packs.
+    /// Whether there is a remote with packs, or a part.
     fn has_remotes(&self) -> bool;
+
+    /// The first of these blocks and some of the others, from parts only. It gives up soon if no master answers.
+    fn part_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes>;
+
+    /// The sizes of those that are in parts.
+    fn part_sizes<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, Vec<(Cid, u64)>>;
 
     /// Those of these blocks that a remote is known to have. None is read.
     fn stored_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, Vec<Cid>>;
@@ -63,6 +80,22 @@ impl Remotes {
         }
     }
 
+    /// See [`RemoteReader::part_blocks`].
+    pub async fn part_blocks(&self, cids: &[Cid]) -> FromRemotes {
+        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
+            Some(reader) if reader.has_remotes() => reader.part_blocks(cids).await,
+            _ => FromRemotes::default(),
+        }
+    }
+
+    /// See [`RemoteReader::part_sizes`].
+    pub async fn part_sizes(&self, cids: &[Cid]) -> Vec<(Cid, u64)> {
+        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
+            Some(reader) => reader.part_sizes(cids).await,
+            None => Vec::new(),
+        }
+    }
+
     /// See [`RemoteReader::stored_blocks`].
     pub async fn stored(&self, cids: &[Cid]) -> Vec<Cid> {
         match self.0.read(|reader| reader.as_ref()?.upgrade()) {
@@ -90,7 +123,7 @@ impl Remotes {
     ) -> Result<(Transferred, bool), TransferError> {
         // A standalone node names the root, whichever block is missing.
         let wanted = if first == root && to.blocks.has(*first) { Vec::new() } else { vec![*first] };
-        let FromRemotes { blocks, has_failed } = self.for_pin(&wanted).await;
+        let FromRemotes { blocks, has_failed, .. } = self.for_pin(&wanted).await;
         if self.is_empty() && Audience::of(root).is_none()
             || blocks.is_empty() && !wanted.is_empty()
         {
@@ -119,7 +152,7 @@ impl Source for Packs<'_> {
 
     async fn next(&mut self, more: Vec<Cid>) -> Delivery {
         self.wanted.extend(more);
-        let FromRemotes { blocks, has_failed } = self.remotes.for_pin(&self.wanted).await;
+        let FromRemotes { blocks, has_failed, .. } = self.remotes.for_pin(&self.wanted).await;
         let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
         self.wanted.retain(|cid| !came.contains(cid));
         self.has_failed = has_failed;

@@ -152,14 +152,14 @@ fn roots(deps: &Deps, counts: fn(&&Lease) -> bool) -> (Vec<id::Cid>, Partials) {
             if let Some(pin) = root.is_private().then(|| pin.read())
                 && pin.pinned_on().next().is_none()
             {
-                new.push(scope(root, direct::is_direct(&pin.spec.metadata)));
+                new.push(scope(root, direct::is_shallow(&pin.spec.metadata)));
             }
             let pin = (!root.is_raw()).then(|| pin.read());
             if pin.as_ref().is_some_and(|pin| partials.may_delete(view, pin)) {
                 partials.roots.push(root.clone());
                 continue;
             }
-            let is_direct = pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
+            let is_direct = pin.is_some_and(|pin| direct::is_shallow(&pin.spec.metadata));
             let root = scope(root, is_direct);
             if roots[..sorted].binary_search(&root).is_err() {
                 roots.push(root);

@@ -1,5 +1,6 @@
 //! The four tiers as a search asks them, one after the other, behind one trait.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -7,7 +8,7 @@ use futures_util::future::{FutureExt, LocalBoxFuture, try_join_all};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::cache::figures::Tier;
-use ipfs_kit_core::content::fetch::{Asked, Config, FOUND_BYTES_MAX, Next};
+use ipfs_kit_core::content::fetch::{Asked, Asks, Config, FOUND_BYTES_MAX, Kind, Next};
 use ipfs_kit_core::id::NodeId;
 
 use super::{Purpose, Tiers};
@@ -73,7 +74,7 @@ pub fn all(
     let disk = OnDisk { tiers: Arc::clone(tiers), executor: Arc::clone(&executor) };
     let mut all: Vec<Box<dyn Source>> = vec![Box::new(InMemory(Arc::clone(tiers))), Box::new(disk)];
     if let Some(members) = members {
-        all.push(Box::new(OnMembers { members, executor }));
+        all.push(Box::new(OnMembers { members, executor, parts: outside.remotes.clone() }));
     }
     all.push(Box::new(outside.remotes.clone()));
     if outside.has_public_source() {
@@ -131,6 +132,7 @@ impl Source for OnDisk {
 struct OnMembers {
     members: Members,
     executor: Arc<dyn Executor>,
+    parts: Remotes,
 }
 
 impl Source for OnMembers {
@@ -139,7 +141,7 @@ impl Source for OnMembers {
     }
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
-        ask_members(&self.members, &*self.executor, wanted).boxed_local()
+        ask_members(&self.members, &*self.executor, wanted, Some(&self.parts)).boxed_local()
     }
 }
 
@@ -150,19 +152,54 @@ pub(super) fn prefer(holders: &Shared<Vec<NodeId>>, node: NodeId) {
     });
 }
 
-/// Does what the fetch wants, until the needed block is there or nobody is left.
-pub(crate) async fn ask_members(
+/// What members send of these blocks, past the cache. Unless `config` asks others than `holders`, it tries for all of them.
+pub async fn from_members(
+    members: &Members,
+    executor: &dyn Executor,
+    holders: &[NodeId],
+    cids: &[Cid],
+    config: Config,
+) -> Vec<(Cid, Bytes)> {
+    let wanted = Wanted {
+        cids,
+        holders: &Shared::new(holders.to_vec()),
+        path: None,
+        config,
+        purpose: &Purpose::Warm,
+    };
+    ask_members(members, executor, wanted, None).await.unwrap_or_default().blocks
+}
+
+/// Does what the fetch wants, until the needed block is there or nobody is left. It tries `parts` before it asks everybody.
+async fn ask_members(
     members: &Members,
     executor: &dyn Executor,
     wanted: Wanted<'_>,
+    mut parts: Option<&Remotes>,
 ) -> Result<Found, WorkDropped> {
     let knows_all = members.known().await;
     let mut fetch = members.fetch(wanted.config, &wanted.holders.read(Vec::clone));
     fetch.want(wanted.cids.to_vec());
     let (mut found, mut under_way) = (Found::default(), FuturesUnordered::new());
-    while !found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first()) {
+    let has_first =
+        |blocks: &[(Cid, Bytes)]| blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first());
+    while !(wanted.config.asks == Asks::Everybody && has_first(&found.blocks)) {
         match members.next(&mut fetch, false) {
             Next::Ask(questions) => {
+                if let Some(parts) =
+                    parts.take_if(|_| questions.iter().any(|it| it.kind == Kind::Have))
+                {
+                    let came = BTreeSet::from_iter(found.blocks.iter().map(|it| it.0));
+                    let missing =
+                        Vec::from_iter(wanted.cids.iter().copied().filter(|it| !came.contains(it)));
+                    let blocks = parts.part_blocks(&missing).await.blocks;
+                    if has_first(&blocks) {
+                        // No single member has the next blocks either.
+                        wanted.holders.write(Vec::clear);
+                        found.blocks.extend(blocks);
+                        break;
+                    }
+                }
                 under_way.extend(
                     questions.into_iter().map(|question| members.ask(question, wanted.path)),
                 );
@@ -189,6 +226,7 @@ pub(crate) async fn ask_members(
                 }
                 None => break,
             },
+            Next::Nobody { .. } if wanted.config.asks != Asks::Everybody => fetch.go_without(),
             Next::Nobody { members: asked, .. } => {
                 return Ok(Found { asked: with_unknown(asked, knows_all), ..found });
             }
@@ -211,8 +249,8 @@ impl Source for Remotes {
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
         Box::pin(async move {
-            let FromRemotes { blocks, has_failed } = self.blocks(wanted.cids).await;
-            let missed = Missed { has_remote_failed: has_failed, ..Missed::default() };
+            let FromRemotes { blocks, has_failed, parts } = self.blocks(wanted.cids).await;
+            let missed = Missed { has_remote_failed: has_failed, parts, ..Missed::default() };
             Ok(Found { blocks, missed, ..Found::default() })
         })
     }

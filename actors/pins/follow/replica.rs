@@ -19,11 +19,10 @@ use crate::content::fetched::{TransferError, Transferred};
 use crate::content::guard::{Guard, Whole};
 use crate::content::holdings::Holdings;
 use crate::content::pace::Purpose;
-use crate::content::tiers;
-use crate::content::tiers::sources::{Wanted, ask_members};
+use crate::content::tiers::sources::from_members;
 use crate::content::transfer::Transfer;
 use crate::ports::{WorkLane, work};
-use crate::shared::{Shared, SharedView};
+use crate::shared::SharedView;
 
 /// Also how long a fetch that has received nothing keeps its slot.
 const WATCH_INTERVAL: Duration = Duration::from_millis(125);
@@ -145,14 +144,16 @@ async fn stated_bytes(transfer: &Transfer, directory: cid::Cid, holders: &[NodeI
     {
         Ok(Ok(Some(block))) => block,
         _ => {
-            let wanted = Wanted {
-                cids: &[directory],
-                holders: &Shared::new(holders.to_vec()),
-                path: None,
-                config: Config::COPY,
-                purpose: &tiers::Purpose::Warm,
-            };
-            ask_members(&transfer.members, &*transfer.executor, wanted).await.ok()?.blocks.pop()?.1
+            from_members(
+                &transfer.members,
+                &*transfer.executor,
+                holders,
+                &[directory],
+                Config::COPY,
+            )
+            .await
+            .pop()?
+            .1
         }
     };
     let sizes = dag_pb::decode(&block).ok()?.links.into_iter().filter_map(|link| link.tsize);

@@ -1,8 +1,10 @@
-//! The blocks that IPFS peers can fetch: those in this node's store that are not on the denylist.
+//! The blocks that IPFS peers can fetch: those in this node's store or in the cluster's parts, unless they are on the
+//! denylist.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::Reader;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::Cid;
@@ -35,5 +37,23 @@ impl BlockSource for ServedBlocks {
 
     fn read(&self, cid: &Cid) -> Option<Bytes> {
         self.reader().filter(|_| self.allows(cid))?.stored_for_peer(cid)
+    }
+
+    fn can_fetch(&self) -> bool {
+        self.reader().is_some_and(|reader| reader.has_parts())
+    }
+
+    fn locate(&self, cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, u64)>> {
+        Box::pin(async move {
+            let Some(reader) = self.reader() else { return Vec::new() };
+            reader.part_sizes(cids).await
+        })
+    }
+
+    fn fetch(&self, cids: Vec<Cid>) -> BoxFuture<'_, Vec<(Cid, Bytes)>> {
+        Box::pin(async move {
+            let Some(reader) = self.reader() else { return Vec::new() };
+            reader.part_blocks(cids).await
+        })
     }
 }

@@ -121,6 +121,9 @@ pub struct PinSetArgs {
     /// Number of replicas: N, or MIN-MAX; 0 keeps the content only on a remote
     #[arg(long, value_name = "N|MIN-MAX", value_parser = replicas_or_zero)]
     pub replicas: Option<Replicas>,
+    /// Convert a spread or erasure-coded pin back to whole replicas
+    #[arg(long, conflicts_with_all = ["spread", "erasure"])]
+    pub whole: bool,
     /// Placement constraints
     #[command(flatten)]
     pub place: PlaceArgs,

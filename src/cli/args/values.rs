@@ -9,6 +9,7 @@ use ipfs_kit_config::quantity::{parse_duration, parse_size};
 use ipfs_kit_content::profile::Chunker;
 use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::index::{DEPTH_KEY, TAGS_KEY, is_depth};
+use ipfs_kit_core::layout::{Code, CodeError, LAYOUT_KEY};
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 use ipfs_kit_core::remote::is_name;
 use ipfs_kit_core::remote::marks::{NO_REMOTE, REMOTE_KEY};
@@ -147,6 +148,12 @@ pub struct MetadataArgs {
     /// Keep no copy on the default remote
     #[arg(long, conflicts_with = "remote")]
     no_remote: bool,
+    /// Cut the content into parts and replicate each, so that it may be larger than any worker
+    #[arg(long)]
+    spread: bool,
+    /// Keep K data shards and M parity shards in place of replicas, such as 4+2; any M failure domains may then fail
+    #[arg(long, value_name = "K+M", value_parser = erasure, conflicts_with_all = ["spread", "replicas"])]
+    erasure: Option<Code>,
 }
 
 impl MetadataArgs {
@@ -157,8 +164,18 @@ impl MetadataArgs {
         let public = self.public.then(|| (PUBLIC_KEY.into(), true.to_string()));
         let remotes = if self.no_remote { NO_REMOTE.to_owned() } else { self.remote.join(",") };
         let remotes = (!remotes.is_empty()).then(|| (REMOTE_KEY.into(), remotes));
-        self.meta.iter().cloned().chain(tags).chain(depth).chain(public).chain(remotes).collect()
+        let code = self.erasure.or(self.spread.then_some(Code::NONE));
+        let layout = code.map(|code| (LAYOUT_KEY.into(), code.to_string()));
+        self.meta
+            .iter()
+            .cloned()
+            .chain([tags, depth, public, remotes, layout].into_iter().flatten())
+            .collect()
     }
+}
+
+fn erasure(text: &str) -> Result<Code, CodeError> {
+    text.parse().ok().filter(|code: &Code| code.is_erasure()).ok_or(CodeError)
 }
 
 /// The address of an IPFS peer.

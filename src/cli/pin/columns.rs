@@ -1,6 +1,8 @@
 //! How a pin is shown in a table.
 
 use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::ops::{LayoutInfo, LayoutState};
+use ipfs_kit_core::quantity::display_size;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -26,6 +28,7 @@ pub(super) static FIELDS: &[Column] = &[
     Column::shown("CREATED", "/created_ms", Show::Custom(created)),
     Column::shown("EXPIRES", "/expires_ms", Show::Time),
     Column::shown("HOLDERS", "/replicas", Show::Custom(holders)),
+    Column::shown("LAYOUT", "/layouts", Show::Custom(layouts)),
     Column::shown("REMOTES", "/remotes", Show::Custom(remotes::detailed)),
     Column::shown("CLAIMS", "/claims", Show::Custom(claims)),
 ];
@@ -39,8 +42,32 @@ fn status(row: &Value) -> String {
     if row["private"] == true { status + ", private" } else { status }
 }
 
-/// `2 of 2-3`: live copies, then what was asked for.
+fn layouts(row: &Value) -> String {
+    text(&layouts_text(&Vec::deserialize(&row["layouts"]).unwrap_or_default()).into())
+}
+
+/// `4+2: 96 parts, 6 GiB, tolerates 2 more failures`.
+pub(crate) fn layouts_text(listed: &[LayoutInfo]) -> String {
+    let each = listed.iter().map(|it| {
+        let state = match (it.state, it.tolerates) {
+            (LayoutState::Building, _) => "being built".to_owned(),
+            (LayoutState::Failed, _) => {
+                format!("failed: {}", it.error.as_deref().unwrap_or_default())
+            }
+            (LayoutState::Complete, None) => "too many holders are down".to_owned(),
+            (LayoutState::Complete, Some(1)) => "tolerates 1 more failure".to_owned(),
+            (LayoutState::Complete, Some(count)) => format!("tolerates {count} more failures"),
+        };
+        format!("{}: {} parts, {}, {state}", it.code, it.parts, display_size(it.bytes))
+    });
+    if listed.is_empty() { "-".to_owned() } else { each.collect::<Vec<_>>().join("; ") }
+}
+
+/// `2 of 2-3`: live copies, then what was asked for. A split pin has its code instead.
 pub(super) fn copies(row: &Value) -> String {
+    if row["split"] == true {
+        return text(&row["layouts"][0]["code"]);
+    }
     let (live, min, max) = (&row["replicas_live"], &row["replicas_min"], &row["replicas_max"]);
     if min == max { format!("{live} of {max}") } else { format!("{live} of {min}-{max}") }
 }
@@ -110,6 +137,10 @@ fn claim(claim: &Value) -> String {
     };
     let (min, max) = (&claim["replicas_min"], &claim["replicas_max"]);
     let copies = if min == max { max.to_string() } else { format!("{min}-{max}") };
+    let copies = match claim["layout"].as_str() {
+        Some("spread") => format!("{copies}, spread"),
+        code => code.map_or(copies, str::to_owned),
+    };
     let end = claim["expires_ms"].as_u64().map(|at_ms| format!(", until {}", display_time(at_ms)));
     let (end, place) = (end.unwrap_or_default(), place(&claim["constraint"]));
     format!("{name} ({owner}, {copies}{place}{end})")

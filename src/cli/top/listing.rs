@@ -13,6 +13,7 @@ use ipfs_kit_core::task::job::JobFailure;
 use ipfs_kit_core::task::row::TaskState;
 
 use crate::output::display_time;
+use crate::pin::columns::layouts_text;
 
 /// What `top` can show. Lists carry the cursor of their page.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -174,7 +175,10 @@ pub(super) fn pins(page: &PinPage) -> Listing {
         let cells = vec![
             or_dash(Some(&pin.name)),
             status.to_owned(),
-            format!("{}/{}", pin.replicas_live, pin.replicas_max),
+            match pin.layouts.first().filter(|_| pin.split) {
+                Some(layout) => layout.code.to_string(),
+                None => format!("{}/{}", pin.replicas_live, pin.replicas_max),
+            },
             size(pin.size_bytes),
             pin.cid.to_string(),
         ];
@@ -214,7 +218,10 @@ pub(super) fn pin(pin: &PinInfo) -> Listing {
         ("CID", pin.cid.to_string()),
         ("Name", or_dash(Some(&pin.name))),
         ("Status", pin_status(pin).0.to_owned()),
-        ("Replicas", format!("{live} live, minimum {min}, target {max}")),
+        match pin.split {
+            true => ("Layout", layouts_text(&pin.layouts)),
+            false => ("Replicas", format!("{live} live, minimum {min}, target {max}")),
+        },
         ("Placement", pin.constraint.to_string()),
         ("Size", size(pin.size_bytes)),
         ("Claims", pin.claim_count.to_string()),

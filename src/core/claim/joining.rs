@@ -2,6 +2,7 @@
 
 use super::{Source, renamed};
 use crate::id::NodeId;
+use crate::layout::Code;
 use crate::ops::{ClaimList, OwnClaim, PinAddRequest};
 use crate::remote::marks;
 
@@ -42,7 +43,8 @@ fn covers(OwnClaim { claim, metadata, .. }: &OwnClaim, pin: &PinAddRequest, unti
     claim.expires_ms.is_none_or(|at_ms| at_ms >= until_ms)
         && claim.replicas_max > 0
         && marks::requested(&pin.metadata).all(|name| marks::names(metadata, name))
-        && (pin.direct || !claim.direct)
+        && (pin.direct
+            || !claim.direct && claim.layout.is_none_or(|it| Code::of(&pin.metadata) == Some(it)))
         && pin
             .metadata
             .iter()

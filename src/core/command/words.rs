@@ -69,6 +69,7 @@ impl Op {
             Self::Task(op) => op.in_words(),
             Self::Rebalance(step) => step.in_words(),
             Self::Remote(op) => op.in_words(),
+            Self::Layout(op) => op.in_words(),
             Self::WriteRecords { table, writes } => {
                 format!("write {} rows of {table:?}", writes.len())
             }

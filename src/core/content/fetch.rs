@@ -27,7 +27,9 @@ mod messages;
 #[cfg(test)]
 mod tests;
 
-pub use messages::{Asked, Config, FOUND_BYTES_MAX, Facts, Given, Kind, Next, Question, TOLD_MS};
+pub use messages::{
+    Asked, Asks, Config, FOUND_BYTES_MAX, Facts, Given, Kind, Next, Question, TOLD_MS,
+};
 
 /// Questions in a row that a member may leave without an answer. One that was restarted is silent to the first, which waits
 /// on the dead connection; that may break only under the second.
@@ -251,7 +253,9 @@ impl Fetch {
     fn who_may_have(&self, block: &ParsedCid, facts: &Facts<'_>) -> Vec<NodeId> {
         let may_have = |member: &&Member| {
             let source = self.sources.get(&member.id);
-            Some(member.id) != self.me
+            (self.config.asks == Asks::Everybody
+                || self.config.asks == Asks::Holders && source.is_some())
+                && Some(member.id) != self.me
                 && source.is_none_or(|source| !source.is_out(facts.is_there(member.id)))
                 && !self.absent.contains(&(*block, member.id))
         };

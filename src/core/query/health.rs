@@ -2,25 +2,38 @@
 
 use std::collections::BTreeSet;
 
-use super::{Risk, pin_status, risk};
+use super::{Risk, pin_health};
 use crate::access::Visibility;
 use crate::claim::{Owner, UserId};
 use crate::files::read_namespace;
 use crate::id::{Cid, NodeId};
-use crate::ops::PinSummary;
+use crate::ops::{PinStatusKind, PinSummary};
 use crate::records::{Records, TableId};
 use crate::state::ClusterState;
 
 #[cfg(test)]
 mod tests;
 
-/// The pins and mutable files that a caller can see, by state. It reads counters, and one pin for each namespace.
+/// The pins and mutable files that a caller can see, by state. It reads counters, one pin for each namespace, and the
+/// pins that have layouts.
 pub fn pin_summary(
     state: &ClusterState,
     away: &BTreeSet<NodeId>,
     visibility: Visibility,
 ) -> PinSummary {
     let mut summary = state.count_pins(away, visibility);
+    for pin in state.pins_with_layouts(visibility) {
+        let (status, _, risk) = pin_health(state, away, &pin);
+        *match status {
+            PinStatusKind::Pinned => &mut summary.by_status.pinned,
+            PinStatusKind::Partial => &mut summary.by_status.partial,
+            PinStatusKind::Pinning => &mut summary.by_status.pinning,
+            PinStatusKind::Surplus => &mut summary.by_status.surplus,
+            PinStatusKind::Failed => &mut summary.by_status.failed,
+        } += 1;
+        summary.unavailable += u64::from(risk == Some(Risk::Unavailable));
+        summary.under_replicated += u64::from(risk == Some(Risk::UnderReplicated));
+    }
     for (owner, root) in namespace_roots(state.records(), visibility) {
         match root.map_or(Some(Risk::Unavailable), |root| risk_of_root(state, away, &root)) {
             Some(Risk::Unavailable) => summary.unavailable_files.add(owner),
@@ -34,10 +47,12 @@ pub fn pin_summary(
 fn risk_of_root(state: &ClusterState, away: &BTreeSet<NodeId>, root: &Cid) -> Option<Risk> {
     let Some(pin) = state.pins().get(root) else { return Some(Risk::Unavailable) };
     let pin = pin.read();
-    match pin_status(state, away, &pin) {
+    match pin_health(state, away, &pin) {
         // A root is committed with its replicas, so it is never new.
-        (_, 0) if !state.has_intact_copy(root) => Some(Risk::Unavailable),
-        status => risk(state, away, &pin, status),
+        (_, 0, _) if !state.has_intact_copy(root) && !state.has_readable_layout(root, away) => {
+            Some(Risk::Unavailable)
+        }
+        (.., risk) => risk,
     }
 }
 

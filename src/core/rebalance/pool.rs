@@ -3,7 +3,7 @@
 //! Every move improves, in this order of priority: the number of replicas on workers, the number of distinct zones, of
 //! hosts, or the sum of `load² / share`. None worsens anything of a higher priority, so moves cannot form a cycle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::rows::MoveReason;
 use super::shares::{Recipient, divide};
@@ -91,6 +91,8 @@ pub(super) struct Item {
     pub(super) holders: Vec<NodeId>,
     /// Its placement constraints; empty if it has none.
     pub(super) places: Vec<Placement>,
+    /// See [`ClusterState::taken_domains`].
+    pub(super) taken: Option<BTreeSet<NodeId>>,
 }
 
 /// The best move of a pin.
@@ -253,12 +255,14 @@ impl Pool {
                     others().any(|other| other.host == it.host),
                 ]
             };
-            let is_duplicate = shares(source).contains(&true);
+            // Only a change of its holder's zone puts a shard beside another.
+            let is_taken = |node| item.taken.as_ref().is_some_and(|it| it.contains(node));
+            let is_duplicate = shares(source).contains(&true) || is_taken(from);
             let reason = reason_to_leave(source, is_duplicate, item.size, pass)?;
             let fits = |(to, target): &(&NodeId, &Holder)| {
                 let improves = || match reason {
                     MoveReason::Master => true,
-                    MoveReason::Zone => shares(target) < shares(source),
+                    MoveReason::Zone => shares(target) < shares(source) || is_taken(from),
                     MoveReason::Balance => {
                         evens_out(source, target, item.size, pass)
                             && shares(target) <= shares(source)
@@ -267,6 +271,7 @@ impl Pool {
                 is_open(target)
                     && target.free >= item.size
                     && improves()
+                    && item.taken.as_ref().is_none_or(|it| !it.contains(*to) && !shares(target)[0])
                     && !item.holders.contains(*to)
                     && keeps_places(state, item, *from, **to)
             };

@@ -188,8 +188,13 @@ impl Search {
                 *holder = overlay.get(&(hash, *holder)).copied().unwrap_or(*holder);
             }
         }
-        let size = state.known_bytes(&pin.spec).unwrap_or(ASSUMED_BYTES).max(1);
-        Item { size, holders, places: state.placements(pin) }
+        let size = state.replica_bytes(&pin.spec).unwrap_or(ASSUMED_BYTES).max(1);
+        Item {
+            size,
+            holders,
+            places: state.placements(pin),
+            taken: state.taken_domains(&pin.spec.cid),
+        }
     }
 
     fn count(&mut self, state: &ClusterState, pin: &Pin, item: &Item, is_misplaced: bool) {
@@ -199,7 +204,7 @@ impl Search {
         }
         if self.survey.loads.is_none() {
             self.survey.pins += 1;
-            self.survey.unsized_pins += u64::from(state.known_bytes(&pin.spec).is_none());
+            self.survey.unsized_pins += u64::from(state.replica_bytes(&pin.spec).is_none());
         }
     }
 

@@ -68,7 +68,7 @@ pub fn look_at_uploads(
 
 fn add_pin(moving: &mut Moving, pin: Pin, obstacle: Option<String>) {
     moving.pins += 1;
-    moving.bytes = moving.bytes.saturating_add(pin.spec.size_bytes.unwrap_or_default());
+    moving.bytes = moving.bytes.saturating_add(pin.spec.replica_bytes(None).unwrap_or_default());
     let Some(reason) = obstacle else { return };
     moving.stuck_count += 1;
     if moving.stuck.len() < STUCK_SHOWN_MAX {

@@ -57,7 +57,7 @@ pub fn explain(
         pin,
         away,
         fleet,
-        size_bytes: state.known_bytes(&pin.spec),
+        size_bytes: state.replica_bytes(&pin.spec),
         places,
         holders: state.members().values().filter(counts).collect(),
         chosen: Vec::new(),
@@ -122,6 +122,7 @@ fn rejected(why: Rejection) -> Reason {
         Rejection::Cordoned => PlacementReason::Cordoned,
         Rejection::GaveUp => PlacementReason::Failed,
         Rejection::Elsewhere => PlacementReason::Constraint,
+        Rejection::SameDomain => PlacementReason::Zone,
     };
     (reason, why.to_string())
 }

@@ -10,7 +10,7 @@ use std::fmt;
 
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
-use crate::member::{HoldChoice, Liveness, Member, Role};
+use crate::member::{Domain, HoldChoice, Liveness, Member, Role};
 use crate::proto::Usage;
 use crate::state::{ClusterState, Load};
 
@@ -86,6 +86,8 @@ pub enum Rejection {
     GaveUp,
     /// The copies are wanted in other places.
     Elsewhere,
+    /// Another shard of the same group is in its failure domain.
+    SameDomain,
 }
 
 impl fmt::Display for Rejection {
@@ -96,6 +98,7 @@ impl fmt::Display for Rejection {
             Self::Lost => "is lost",
             Self::Draining => "is leaving",
             Self::Cordoned => "is cordoned",
+            Self::SameDomain => "is in the failure domain of another shard",
             Self::GaveUp => "failed to replicate it",
             Self::Elsewhere => "does not match the placement constraint",
         })
@@ -137,14 +140,6 @@ impl Tier {
     }
 }
 
-/// A failure domain: copies in one of them die together.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Domain<'a> {
-    Zone(&'a str),
-    Host(&'a [u8]),
-    Own(NodeId),
-}
-
 #[derive(Clone, Copy, Default)]
 struct Total {
     weight: u64,
@@ -176,6 +171,8 @@ pub struct Fleet<'a> {
     hosts: BTreeMap<NodeId, &'a [u8]>,
     /// The rules of [`Fleet::choose`], in the order in which they are tried.
     rules: &'static [(ZoneRule, LoadRule)],
+    /// Says which pins are parts of an erasure code.
+    state: Option<&'a ClusterState>,
 }
 
 struct Ranked<'a> {
@@ -240,14 +237,22 @@ impl<'a> Fleet<'a> {
 
     /// The fleet of a state, with a given [`load`] for each member.
     pub fn with_loads(state: &'a ClusterState, load: impl Fn(NodeId) -> u64) -> Self {
-        Self { hosts: state.hosts(), ..Self::new(state.members(), load) }
+        Self { hosts: state.hosts(), state: Some(state), ..Self::new(state.members(), load) }
     }
 
     /// A fleet from members and the [`load`] of each.
     pub fn new(members: &'a BTreeMap<NodeId, Member>, load: impl Fn(NodeId) -> u64) -> Self {
         let (loads, spaces, weights, totals, hosts) = Default::default();
-        let mut fleet =
-            Self { members, loads, spaces, weights, totals, hosts, rules: &RELAXATIONS };
+        let mut fleet = Self {
+            members,
+            loads,
+            spaces,
+            weights,
+            totals,
+            hosts,
+            rules: &RELAXATIONS,
+            state: None,
+        };
         let may_get_more = members.values().filter(|member| refusal(member).is_none());
         for member in may_get_more.clone() {
             fleet.loads.insert(member.id, load(member.id));
@@ -273,8 +278,7 @@ impl<'a> Fleet<'a> {
 
     /// A member's zone and its host. Without a zone, the host stands for both.
     pub(crate) fn domains(&self, member: &'a Member) -> [Domain<'a>; 2] {
-        let host = self.hosts.get(&member.id).map_or(Domain::Own(member.id), |it| Domain::Host(it));
-        [if member.spec.zone.is_empty() { host } else { Domain::Zone(&member.spec.zone) }, host]
+        Domain::of(member, self.hosts.get(&member.id).copied())
     }
 
     fn weight(&self, member: &Member) -> u64 {
@@ -295,8 +299,26 @@ impl<'a> Fleet<'a> {
     }
 
     /// Finds new holders. Rules are given up in a stated order rather than failing: first the load cap,
-    /// then free space, then distinct zones and hosts; lost, leaving and unwilling members never.
+    /// then free space, then distinct zones and hosts; lost, leaving and unwilling members never. The parts of an
+    /// erasure code never share a failure domain.
     pub fn choose(&self, wish: &Wish<'_>) -> Choice {
+        match self.state.and_then(|state| state.taken_domains(wish.cid)) {
+            Some(taken) => self.choose_by(wish, &taken, &RELAXATIONS[..3]),
+            None => self.choose_by(wish, &BTreeSet::new(), self.rules),
+        }
+    }
+
+    /// [`Fleet::choose`] for holders that must be in distinct failure domains.
+    pub fn choose_apart(&self, wish: &Wish<'_>) -> Choice {
+        self.choose_by(wish, &BTreeSet::new(), &RELAXATIONS[..3])
+    }
+
+    fn choose_by(
+        &self,
+        wish: &Wish<'_>,
+        taken: &BTreeSet<NodeId>,
+        rules: &[(ZoneRule, LoadRule)],
+    ) -> Choice {
         let mut ranked = Vec::new();
         let mut rejected = Vec::new();
         let mut domains = BTreeSet::new();
@@ -309,13 +331,15 @@ impl<'a> Fleet<'a> {
                 rejected.push((member.id, why));
             } else if wish.avoid.contains(&member.id) {
                 rejected.push((member.id, Rejection::GaveUp));
+            } else if taken.contains(&member.id) {
+                rejected.push((member.id, Rejection::SameDomain));
             } else {
                 ranked.push(self.rank(wish.cid, member));
             }
         }
         sort(&mut ranked);
         let size_bytes = wish.size_bytes.unwrap_or(LOAD_UNIT_BYTES);
-        let holders = self.pick(&ranked, domains, wish.copies, size_bytes, self.rules);
+        let holders = self.pick(&ranked, domains, wish.copies, size_bytes, rules);
         let shortfall = (holders.len() < wish.copies).then(|| {
             let unlisted = rejected.len().saturating_sub(REJECTED_MAX);
             rejected.truncate(REJECTED_MAX);
@@ -365,7 +389,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// Whether a copy on this member counts where it is wanted.
-    pub(crate) fn admits(&self, constraint: &Constraint, node: NodeId) -> bool {
+    pub fn admits(&self, constraint: &Constraint, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| constraint.admits(member))
     }
 

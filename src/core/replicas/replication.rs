@@ -295,7 +295,7 @@ impl Planner {
             return;
         }
         self.proposed.remove(cid);
-        if state.awaits_former_holder(&pin) {
+        if state.awaits_former_holder(&pin) || state.awaits_layout(&pin.spec) {
             return;
         }
         let copies = Copies::of(&pin, state, &self.away);
@@ -310,7 +310,7 @@ impl Planner {
         if copies.are_complete() {
             self.retries.remove(cid);
         }
-        if copies.are_lost() {
+        if copies.are_lost() && !state.is_shard(cid) {
             self.raise(cid, Concern::NoLiveCopy, out);
         } else if copies.are_safe() {
             self.clear_concern(cid, out);
@@ -409,7 +409,7 @@ impl Planner {
             }
             let Some((urgency, cid)) = self.repairs.first().zip(self.repairs.pop()) else { return };
             let Some(mut pin) = state.pins().get(&cid).map(SharedPin::read) else { continue };
-            pin.spec.size_bytes = state.known_bytes(&pin.spec);
+            pin.spec.size_bytes = state.replica_bytes(&pin.spec);
             let fleet = fleet.get_or_insert_with(|| Fleet::with_usage(state, &self.usage));
             self.repair_one(now_ms, state, (&pin, urgency), fleet, out);
         }
@@ -441,8 +441,11 @@ impl Planner {
         if plan.exhausted {
             self.back_off(now_ms, cid);
         }
-        if let Some(concern) = &plan.concern {
-            self.raise(cid, concern.clone(), out);
+        // A lost shard is rebuilt. Health shows when too many are.
+        if let Some(concern) =
+            plan.concern.clone().filter(|it| *it != Concern::NoLiveCopy || !state.is_shard(cid))
+        {
+            self.raise(cid, concern, out);
         }
         if !plan.add.is_empty() {
             let until_ms = now_ms.saturating_add(self.config.repair_turn_ms);

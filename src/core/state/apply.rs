@@ -57,6 +57,7 @@ impl ClusterState {
         let start = out.len();
         let outcome = self.execute(&command.op, standing, out).unwrap_or_else(Outcome::Refused);
         self.release_replaced(start, out);
+        self.follow_claims(out);
         if let Some(edits) = offers::plan_receipt(self.records(), command, &outcome) {
             // It cannot be refused.
             let _ = self.edit_records(edits, out);
@@ -139,6 +140,7 @@ impl ClusterState {
             Op::RemoveUser { user } => self.remove_user(*user, out),
             Op::Rebalance(step) => self.rebalance(step, out),
             Op::Remote(op) => self.execute_remote(op, out),
+            Op::Layout(op) => self.execute_layout(op, out),
             Op::Audit { entry } => self.append_to_audit_log(entry, out),
             Op::Attributed { author, op } => self.execute_attributed(author, op, standing, out),
         }
@@ -276,7 +278,10 @@ impl ClusterState {
                 self.emit_replica(&pin, node);
             }
         }
-        for node in add {
+        // Another shard may have gone to the same failure domain since this was planned.
+        let taken = self.taken_domains(cid).unwrap_or_default();
+        let is_apart = |node: &&NodeId| !taken.contains(node) || pin.replicas.contains_key(node);
+        for node in Vec::from_iter(add.iter().filter(is_apart)) {
             if self.members.contains_key(node) && pin.replicas.len() < limits::ALLOCATIONS_MAX {
                 pin.replicas.insert(*node, assigned(self.index));
                 self.emit_replica(&pin, *node);
@@ -318,6 +323,7 @@ impl ClusterState {
             self.end_claims(&cid, has_ended, out);
         }
         self.forget_replaced();
+        self.expire_layouts(out);
         let now_ms = self.clock_ms;
         self.tokens.retain(|_, token| token.expires_ms > now_ms);
         let tokens = &self.tokens;
@@ -354,6 +360,7 @@ impl ClusterState {
         };
         let measured = self.claims.sizes.get(slot);
         if form.is_none() {
+            self.touch_layouts(cid, &[]);
             // The slot will be given to another root.
             self.claims.sizes.set(slot, None);
             self.claims.sizes.unverified.remove(slot.0);

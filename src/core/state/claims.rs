@@ -16,10 +16,10 @@ use crate::constraint::Constraint;
 use crate::cow::CowMap;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
-use crate::limits;
 use crate::pin::{
     ContentKind, Pin, PinSpec, Replica, ReplicaState, Replicas, SharedPin, direct, network,
 };
+use crate::{layout, limits};
 
 /// Who claims a root, where it is not the cluster alone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -333,12 +333,21 @@ impl ClusterState {
             self.set_size(slot, None);
             self.claims.sizes.unverified.insert(slot.0);
         }
+        let mut kept = before.replicas.clone();
+        if !layout::is_split(&spec.metadata) && self.splits_at_once(Some((slot, &before)), &claims)
+        {
+            layout::set_split(&mut spec.metadata, true);
+            kept.clear();
+        }
+        let awaits = layout::is_split(&spec.metadata) && !self.has_layout_for(cid, &claims);
+        self.touch_layouts(cid, &claims);
         let created_ms = claims.first().map_or(before.created_ms, |claim| claim.created_ms);
         self.claims.recount(&claims, before.spec.size_bytes, spec.size_bytes);
         self.claims.put(slot, claims);
-        let mut replicas = self.joined(before.replicas.clone(), holders, limits::ALLOCATIONS_MAX);
-        let was_direct = direct::is_direct(&before.spec.metadata) && !cid.is_raw();
-        if was_direct && !direct::is_direct(&spec.metadata) {
+        let mut replicas =
+            self.joined(kept, if awaits { &[] } else { holders }, limits::ALLOCATIONS_MAX);
+        let was_shallow = direct::is_shallow(&before.spec.metadata) && !cid.is_raw();
+        if was_shallow && !direct::is_shallow(&spec.metadata) {
             // The holders have only the root block.
             for node in before.replicas.keys() {
                 replicas.insert(*node, assigned(self.index));
@@ -518,7 +527,7 @@ impl ClusterState {
     pub fn next_expiry_ms(&self) -> Option<u64> {
         let pin = self.expiries.first().map(|(at_ms, _)| *at_ms);
         let claim = self.claims.ends.first().map(|(at_ms, ..)| *at_ms);
-        pin.into_iter().chain(claim).min()
+        pin.into_iter().chain(claim).chain(self.layouts.next_deadline().map(|it| it.0)).min()
     }
 
     /// The root whose claim has the earliest end, if that has come. A root's last claim ends with its pin.
@@ -536,7 +545,7 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
         Which::Only => claim.owner == owner,
         Which::Named(name) => claim.owner == owner && claim.name == *name,
         Which::Numbered(id) => claim.owner == owner && claim.id == *id,
-        Which::All => claim.owner != Owner::Files && !claim.keeps_site(),
+        Which::All => !matches!(claim.owner, Owner::Files | Owner::Parts) && !claim.keeps_site(),
         Which::Matching(filter) => {
             claim.owner == owner
                 && filter.matches(claim.source, &claim.name, claim.id, claim.is_direct())

@@ -153,7 +153,7 @@ type Held<'a> = (&'a ReplicaState, Option<u64>);
 
 fn held_by<'a>(pin: Option<&'a Pin>, node: &NodeId, measured: Option<u64>) -> Option<Held<'a>> {
     let pin = pin?;
-    Some((&pin.replicas.get(node)?.state, measured.or(pin.spec.size_bytes)))
+    Some((&pin.replicas.get(node)?.state, pin.spec.replica_bytes(measured)))
 }
 
 impl Holder {
@@ -208,7 +208,7 @@ impl PinCounters {
         let is_stranded = after.is_some_and(|pin| {
             let now = Shape::of(pin, false);
             // A direct pin that becomes recursive is fetched like a new one.
-            let is_direct = |pin: &Pin| direct::is_direct(&pin.spec.metadata);
+            let is_direct = |pin: &Pin| direct::is_shallow(&pin.spec.metadata);
             let was_needed = || match before.zip(old_shape) {
                 Some((before, old)) => old.needs_live && is_direct(before) == is_direct(pin),
                 // It is being loaded.
@@ -250,6 +250,11 @@ impl PinCounters {
         self.groups.iter().filter(|(shape, _)| shape.live < shape.min).map(|(_, pins)| pins)
     }
 
+    /// The same for their target.
+    pub(super) fn below_target(&self) -> impl Iterator<Item = &RoaringBitmap> {
+        self.groups.iter().filter(|(shape, _)| shape.live < shape.max).map(|(_, pins)| pins)
+    }
+
     /// A member has no replica any more.
     pub(super) fn forget(&mut self, node: NodeId) {
         self.holders.remove(&node);
@@ -262,7 +267,7 @@ type Place = (Constraint, u16, u16);
 /// What is derived from the claims.
 #[derive(Clone, Default, Debug)]
 pub(super) struct ClaimCounters {
-    /// Roots that only the index or only mutable files claim.
+    /// Roots that only the index, only mutable files or only layouts claim.
     pub(super) internal: RoaringBitmap,
     /// Roots that [`Visibility::Shared`] does not show.
     private: RoaringBitmap,
@@ -274,7 +279,11 @@ impl ClaimCounters {
     /// Adds all claims of a root, or removes them as they were added.
     pub(super) fn note(&mut self, slot: Slot, claims: &[Claim], is_in: bool) {
         let is_index = matches!(claims, [only] if only.owner == Owner::Index);
-        if is_index || claims.iter().all(|claim| claim.owner == Owner::Files) {
+        if is_index
+            || [Owner::Files, Owner::Parts]
+                .iter()
+                .any(|owner| claims.iter().all(|it| it.owner == *owner))
+        {
             mark(&mut self.internal, slot, is_in);
         }
         if !claims.iter().any(|claim| Visibility::Shared.shows(claim.owner)) {
@@ -336,11 +345,12 @@ impl ClusterState {
 
     /// The pins that a caller can list, by state. The replicas of members that are `away` do not count.
     pub(crate) fn count_pins(&self, away: &BTreeSet<NodeId>, visibility: Visibility) -> PinSummary {
-        let mut lost = self.lost_archives(away);
+        let (mut lost, laid_out) = (self.lost_archives(away), self.slots_with_layouts());
         self.keep_visible(&mut lost, visibility);
+        let apart = &lost | laid_out;
         let mut constrained = Constrained::default();
         for (place, pins) in &self.claims.counters.places {
-            let mut pins = pins - &lost;
+            let mut pins = pins - &apart;
             self.keep_visible(&mut pins, visibility);
             self.judge_place(place, &pins, away, &mut constrained);
         }
@@ -356,7 +366,7 @@ impl ClusterState {
         let mut counts = PinSummary { by_status, unavailable: lost.len(), ..PinSummary::default() };
         let down = self.down_replicas(away);
         for (shape, pins) in &self.counters.groups {
-            let mut pins = pins - &lost;
+            let mut pins = pins - &apart;
             self.keep_visible(&mut pins, visibility);
             for (shape, number) in down.split(*shape, &(&pins & &below_minimum)) {
                 shape.count_below_minimum(number, &mut counts);
@@ -372,6 +382,18 @@ impl ClusterState {
         counts
     }
 
+    fn slots_with_layouts(&self) -> RoaringBitmap {
+        let pins = self.layouts.roots().filter_map(|root| self.pin_at(root));
+        pins.filter(|(_, pin)| pin.spec.replicas_max > 0).map(|(slot, _)| slot.0).collect()
+    }
+
+    /// The pins that a caller can list and [`ClusterState::count_pins`] leaves out, because their parts decide.
+    pub(crate) fn pins_with_layouts(&self, visibility: Visibility) -> impl Iterator<Item = Pin> {
+        let mut slots = self.slots_with_layouts();
+        self.keep_visible(&mut slots, visibility);
+        slots.into_iter().filter_map(|slot| Some(self.pins.at(Slot(slot))?.read()))
+    }
+
     fn down_replicas(&self, away: &BTreeSet<NodeId>) -> DownReplicas {
         let mut members = Vec::new();
         for (node, holdings) in self.holdings.iter().filter(|(node, _)| !self.is_up(**node, away)) {
@@ -380,7 +402,7 @@ impl ClusterState {
         DownReplicas::of(&members)
     }
 
-    pub(crate) fn is_up(&self, node: NodeId, away: &BTreeSet<NodeId>) -> bool {
+    pub fn is_up(&self, node: NodeId, away: &BTreeSet<NodeId>) -> bool {
         !away.contains(&node) && self.members.get(&node).is_some_and(Member::is_present)
     }
 

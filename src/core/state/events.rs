@@ -29,11 +29,6 @@ pub(crate) struct Events {
     last_task: TaskId,
 }
 
-/// The files of the index and the roots of mutable files change all the time, and nobody has asked for them.
-fn is_internal(owner: Owner) -> bool {
-    matches!(owner, Owner::Index | Owner::Files)
-}
-
 /// Displays like [`Member::label`] without allocating; a former member has only its id.
 struct Label<'a>(NodeId, Option<&'a Member>);
 
@@ -175,7 +170,7 @@ impl ClusterState {
 
     /// A claim was `added` or `removed`.
     pub(super) fn emit_claim(&mut self, action: &'static str, cid: &Cid, owner: Owner, name: &str) {
-        if is_internal(owner) {
+        if owner.is_internal() {
             return;
         }
         let message = match name {
@@ -194,11 +189,11 @@ impl ClusterState {
         let slot = if self.claims.roots.is_empty() { None } else { self.pins.slot(cid) };
         let owners = match slot.and_then(|slot| self.claims.roots.get(&slot)) {
             None => only_owner(Owner::Cluster),
-            Some(Claimed::Once { owner, .. }) if is_internal(*owner) => return,
+            Some(Claimed::Once { owner, .. }) if owner.is_internal() => return,
             Some(Claimed::Once { owner, .. }) => only_owner(*owner),
             Some(Claimed::Often(claims)) => {
                 let distinct: BTreeSet<Owner> = claims.iter().map(|claim| claim.owner).collect();
-                Cow::Owned(distinct.into_iter().filter(|owner| !is_internal(*owner)).collect())
+                Cow::Owned(distinct.into_iter().filter(|owner| !owner.is_internal()).collect())
             }
         };
         if owners.is_empty() {

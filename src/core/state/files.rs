@@ -46,16 +46,6 @@ impl ClusterState {
         claimed.is_some_and(is_files_only)
     }
 
-    pub(super) fn files_only_count(&self) -> usize {
-        let internal = self
-            .claims
-            .counters
-            .internal
-            .iter()
-            .filter_map(|slot| self.claims.roots.get(&super::Slot(slot)));
-        internal.filter(|claimed| is_files_only(claimed)).count()
-    }
-
     pub(super) fn judge_stage(&self, owner: Owner, claim: &PlacedClaim) -> Result<(), Refusal> {
         self.namespace(owner)?;
         let spec = &claim.placed.spec;

@@ -242,8 +242,7 @@ impl ClusterState {
                 *left.owners.entry(node).or_default() += 1;
             }
         }
-        let is_users =
-            claims.iter().any(|claim| !matches!(claim.owner, Owner::Files | Owner::Index));
+        let is_users = claims.iter().any(|claim| !claim.owner.is_internal());
         if is_users && !self.has_intact_copy(&pin.spec.cid) {
             left.uncopied_count += 1;
             if left.uncopied.len() < ROOTS_NAMED {

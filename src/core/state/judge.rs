@@ -8,6 +8,7 @@ use crate::cluster::address::is_address;
 use crate::command::{Command, Entry, Op, Outcome, Refusal};
 use crate::constraint::Constraint;
 use crate::id::{NodeId, PeerKey, TokenId};
+use crate::layout::SPLIT_KEY;
 use crate::level::Feature;
 use crate::limits;
 use crate::member::{Member, MemberSpec, RaftStanding, Role};
@@ -113,6 +114,7 @@ impl ClusterState {
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),
             Op::Rebalance(step) => self.judge_rebalance(step),
             Op::Remote(op) => self.judge_remote(op),
+            Op::Layout(op) => self.judge_layout(op),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Attributed { op, .. } => self.judge(&op.to_op(), standing),
             Op::Report { .. } | Op::Expire => Ok(()),
@@ -331,7 +333,8 @@ fn check_name(name: &str) -> Result<(), Refusal> {
 
 fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
     let long = |text: &String| text.len() > limits::PIN_METADATA_LEN_BYTES_MAX;
-    if metadata.keys().filter(|key| !marks::is_mark(key)).count() > limits::PIN_METADATA_MAX
+    if metadata.keys().filter(|key| !marks::is_mark(key) && *key != SPLIT_KEY).count()
+        > limits::PIN_METADATA_MAX
         || metadata.iter().any(|(key, value)| long(key) || long(value))
     {
         return Err(out_of_bounds("pin metadata", "at most 32 entries of at most 1024 bytes"));

@@ -42,6 +42,10 @@ impl ClusterState {
         rows.filter_map(|row| Some((NodeId(row.key.parse().ok()?), &row.value[..]))).collect()
     }
 
+    pub(super) fn host_of(&self, node: NodeId) -> Option<&[u8]> {
+        self.records().get(TableId::HOSTS, &node.0.to_string()).map(|row| &row.value[..])
+    }
+
     /// A restore does this too, so that a host shows that its member has run in this cluster.
     pub(super) fn forget_host(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
         self.remove_record(TableId::HOSTS, node.0.to_string(), out)

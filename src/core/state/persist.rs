@@ -12,6 +12,7 @@ use crate::cluster::delta::SetHash;
 use crate::codec::{self, Kind};
 use crate::id::{Cid, ClusterId, NodeId, PeerKey, TokenId};
 use crate::index::ShardId;
+use crate::layout::{Layout, LayoutId};
 use crate::level::Feature;
 use crate::member::Member;
 use crate::pin::SharedPin;
@@ -87,6 +88,8 @@ pub(crate) enum Piece {
     /// The positions of the pins that have never had a complete replica.
     NeverComplete(Vec<u32>),
     ReceiptsFrom(u64),
+    /// After the pins.
+    Layout(LayoutId, Box<Layout>),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -153,6 +156,7 @@ impl ClusterState {
             windows: self.windows.clone(),
             activity: self.activity.clone(),
             remotes: self.remotes.without_derived(),
+            layouts: self.layouts.without_derived(),
             never_complete: self.never_complete.clone(),
             holdings: Default::default(),
             counters: Default::default(),
@@ -215,6 +219,9 @@ impl ClusterState {
         self.save_versions(&slots, &mut put)?;
         put_chunks(self.activity.0.iter().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
         self.remotes.parts().try_for_each(|part| put(&Piece::Remote(part)))?;
+        self.layouts
+            .iter()
+            .try_for_each(|(id, it)| put(&Piece::Layout(id, Box::new(it.clone()))))?;
         if self.receipts_from > 0 {
             put(&Piece::ReceiptsFrom(self.receipts_from))?;
         }
@@ -521,6 +528,7 @@ fn take(Loader { state, older, claimed, sources, sizes, .. }: &mut Loader, piece
         Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
         Piece::Remote(part) => state.remotes.load(part),
         Piece::Stranded(slots) => state.counters.stranded.extend(slots),
+        Piece::Layout(id, layout) => state.load_layout(id, *layout),
         Piece::ReceiptsFrom(index) => state.receipts_from = index,
         Piece::NeverComplete(slots) => state.never_complete.extend(slots),
         Piece::Sources(items) => sources.extend(items),

@@ -11,6 +11,7 @@ use crate::claim::Owner;
 use crate::cluster::delta::Change;
 use crate::command::{Op, Outcome, Placed, Pushed, PushedWrite};
 use crate::id::NodeId;
+use crate::layout::Code;
 use crate::level::Feature;
 use crate::member::Liveness;
 use crate::pin::{Pin, Replica, ReplicaState, SharedPin, direct};
@@ -38,6 +39,7 @@ impl ClusterState {
             && !self.pins.contains_key(&spec.cid)
             && !marks::is_archived(&spec.metadata)
             && !direct::is_direct(&spec.metadata)
+            && !(self.level().has(Feature::Layouts) && Code::of(&spec.metadata).is_some())
     }
 
     pub(super) fn apply_pushed(&mut self, pushed: &Pushed, out: &mut Vec<Change>) -> Executed {

@@ -14,6 +14,7 @@ use crate::claim::Claim;
 use crate::cluster::delta::Change;
 use crate::command::Op;
 use crate::id::{Cid, NodeId};
+use crate::layout;
 use crate::level::Feature;
 use crate::member::{Liveness, Member};
 use crate::pin::{Pin, ReplicaState, SharedPin};
@@ -32,7 +33,14 @@ pub(super) fn is_archiving(claim: &Claim) -> bool {
 impl ClusterState {
     /// Whether no claim wants a pin's complete replicas, so that only a remote copy would remain without them.
     pub(crate) fn has_last_replicas(&self, pin: &Pin) -> bool {
-        pin.spec.replicas_max == 0 && pin.pinned_on().any(|node| self.members.contains_key(&node))
+        pin.spec.replicas_max == 0
+            && (pin.pinned_on().any(|node| self.members.contains_key(&node))
+                || self.has_complete_layout(&pin.spec.cid))
+    }
+
+    /// Whether a pin has a complete replica or layout.
+    pub(super) fn has_stored(&self, pin: &Pin) -> bool {
+        pin.pinned_on().next().is_some() || self.has_complete_layout(&pin.spec.cid)
     }
 
     /// What to commit for a holder's report. A partial replica that does not fit is released, unless it may have the last
@@ -43,8 +51,11 @@ impl ClusterState {
         node: NodeId,
         state: &ReplicaState,
     ) -> ReplicaState {
-        let is_new =
-            || self.pins.slot(&pin.spec.cid).is_some_and(|it| self.never_complete.contains(it.0));
+        // A whole replica adds nothing to what a layout keeps.
+        let is_new = || {
+            self.pins.slot(&pin.spec.cid).is_some_and(|it| self.never_complete.contains(it.0))
+                || self.has_readable_layout(&pin.spec.cid, &BTreeSet::new())
+        };
         let remains = |other| other != node && self.members.get(&other).is_some_and(stays);
         match state.reason_after(ReplicaState::NO_SPACE) {
             Some(reason)
@@ -89,7 +100,11 @@ impl ClusterState {
         let is_present =
             |node| !away.contains(&node) && self.members.get(&node).is_some_and(Member::is_present);
         let claims = self.claims(root);
-        (!pin.pinned_on().any(is_present) && !has_other(&pin.spec.metadata))
+        let has_content = match layout::is_split(&pin.spec.metadata) {
+            true => self.has_readable_layout(root, away),
+            false => pin.pinned_on().any(is_present),
+        };
+        (!has_content && !has_other(&pin.spec.metadata))
             || claims.iter().any(|claim| claim.replicas_max == 0 && !has_other(&claim.metadata))
     }
 
@@ -154,6 +169,7 @@ impl ClusterState {
         let Some(mut pin) = self.pins.get(root).map(SharedPin::read) else { return };
         self.note_copies(root, Some(&pin), evidence);
         if pin.spec.replicas_max == 0 {
+            self.end_layouts_of(root);
             for node in std::mem::take(&mut pin.replicas).keys() {
                 self.emit_replica(&pin, *node);
             }

@@ -1,6 +1,6 @@
 //! Remotes in the state: their catalogs follow the pins, and archived claims follow the catalogs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use super::ClusterState;
@@ -12,6 +12,7 @@ use crate::command::{PlacedClaim, Refusal};
 use crate::constraint::Constraint;
 use crate::following::row::naming_remote;
 use crate::id::{Cid, NodeId};
+use crate::layout::is_split;
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
@@ -51,9 +52,10 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
             || pin.pinned_on().next().is_some()
             || has_claim(|it| it.source == Source::Recovered && it.remotes().next().is_some()),
         has_replica: pin.pinned_on().next().is_some(),
-        is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
-        awaits_check: (*replicas_max == 0 && pin.pinned_on().next().is_some())
-            || has_claim(is_archiving),
+        is_replicated: *replicas_max > 0
+            && live >= usize::from(*replicas_min)
+            && (!is_split(metadata) || state.has_readable_layout(&pin.spec.cid, &BTreeSet::new())),
+        awaits_check: (*replicas_max == 0 && state.has_stored(pin)) || has_claim(is_archiving),
         is_files: has_claim(|it| it.owner == Owner::Files && it.remotes().next().is_some()),
     }
 }
@@ -311,7 +313,7 @@ impl ClusterState {
 
     /// Keeps a replica that still exists for the archived claims whose copies are damaged, until one is stored again.
     fn keep_replica(&mut self, root: &Cid, out: &mut Vec<Change>) {
-        if self.pins.get(root).is_none_or(|pin| pin.read().pinned_on().next().is_none()) {
+        if self.pins.get(root).is_none_or(|pin| !self.has_stored(&pin.read())) {
             return;
         }
         let is_exposed = |claim: &Claim| {

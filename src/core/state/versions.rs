@@ -216,13 +216,12 @@ impl ClusterState {
 
     /// Whether no user claims a pinned root. Listings and counts for users leave these out.
     pub fn is_internal(&self, root: &Cid) -> bool {
-        self.is_index_only(root) || self.is_files_only(root)
+        self.is_index_only(root) || self.is_files_only(root) || self.is_part(root)
     }
 
     /// How many pins users have asked for.
     pub fn user_pin_count(&self) -> usize {
-        let of_index = self.manifests().filter(|root| self.is_index_only(root)).count();
-        self.pins.len() - of_index - self.files_only_count()
+        self.pins.len() - self.claims.counters.internal.len() as usize
     }
 
     /// The log index of the last change to a claim that the index lists.

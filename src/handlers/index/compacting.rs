@@ -10,8 +10,10 @@ use ipfs_kit_actors::index::{DESCRIBE_WITHIN, Describe};
 use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_core::command::{Op, PlacedClaim, Swap};
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::index::facts::Description;
 use ipfs_kit_core::index::facts::Question;
 use ipfs_kit_core::index::{self, Head, ShardId};
+use ipfs_kit_core::layout::is_split;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Member;
@@ -22,6 +24,7 @@ use ipfs_kit_core::pin::PinSpec;
 use ipfs_kit_index::{Described, Flush, Manifest, Shard};
 use tokio::time::Instant;
 
+use super::split::{GATHER_WITHIN, describe_split};
 use crate::adding::{import, lease};
 use crate::index::loading::{REBUILD, index_work, load, read_shard};
 use crate::pin_spec::wanted;
@@ -231,7 +234,30 @@ impl Handles<ops::IndexShard, Caller> for Context {
 
 impl Handles<ops::IndexDescribe, Caller> for Context {
     async fn handle(&self, request: DescribeRequest, _: Caller) -> Result<Descriptions, Failure> {
-        let asked = self.index.ask_within(Describe(request.questions), ANSWER_WITHIN).await;
-        Ok(Descriptions { items: asked.map_err(|error| busy(&error))?.map_err(|_| stopping())? })
+        let (begun, questions) = (tokio::time::Instant::now(), request.questions);
+        let asked = self.index.ask_within(Describe(questions.clone()), ANSWER_WITHIN).await;
+        let mut items = asked.map_err(|error| busy(&error))?.map_err(|_| stopping())?;
+        let is_split = |question: &Question| {
+            self.cluster.view.read(|view| {
+                view.pins().get(&question.root).is_some_and(|it| is_split(&it.read().spec.metadata))
+            })
+        };
+        // The others are asked for again. One with entries may fill a response.
+        for at in Vec::from_iter(
+            (0..items.len()).filter(|at| items[*at].is_none() && is_split(&questions[*at])),
+        ) {
+            let has_entries =
+                |it: &Option<Description>| it.as_ref().is_some_and(|it| !it.entries.is_empty());
+            if at > 0 && (begun.elapsed() > GATHER_WITHIN || items[..at].iter().any(has_entries)) {
+                items.truncate(at);
+                break;
+            }
+            items[at] = describe_split(self, &questions[at]).await;
+            if has_entries(&items[at]) {
+                items.truncate(at + 1);
+                break;
+            }
+        }
+        Ok(Descriptions { items })
     }
 }

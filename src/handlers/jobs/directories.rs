@@ -11,8 +11,9 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::task::batch::{ItemOutput, Link};
 use ipfs_kit_core::task::messages::Work;
 
+use crate::adding::keep_imported;
 use crate::adding::options::plan;
-use crate::adding::{import_failure, keep_imported};
+use crate::importing::import_failure;
 use crate::jobs::{caller_of, claimed, job_caller};
 use crate::quotas::upload_store;
 use crate::refusals::stopping;

@@ -14,8 +14,8 @@ use ipfs_kit_core::task::messages::Ending;
 use tokio::sync::mpsc;
 
 use crate::Context;
-use crate::adding::import_failure;
 use crate::adding::options::plan;
+use crate::importing::import_failure;
 use crate::jobs::{Output, claimed, classed, job_caller, lose_log, stopped};
 use crate::quotas::upload_store;
 use crate::small_files::OneFile;

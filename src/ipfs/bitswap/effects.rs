@@ -96,6 +96,7 @@ impl Behaviour {
                 self.send(receipt.peer, Channel::Answers, outgoing);
                 self.batches.push(Box::pin(serve::confirm(receipt, written)));
             }
+            Progress::Located(peer, sizes) => self.located(peer, &sizes),
             Progress::Sent(receipt) => self.step_server(server::Input::Sent(receipt)),
         }
     }

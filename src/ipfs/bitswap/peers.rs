@@ -117,13 +117,9 @@ impl Behaviour {
                 }
                 if full || !entries.is_empty() {
                     let sized = |entry: Entry| (entry, self.size(&entry.cid));
-                    let entries: Vec<_> = entries.into_iter().map(sized).collect();
-                    if self.source.is_some()
-                        && let Some(sender) = self.peers.get_mut(&peer)
-                    {
-                        sender.missing.update(full, &entries);
-                    }
-                    self.step_server(server::Input::Wantlist { peer, full, entries });
+                    let mut entries: Vec<_> = entries.into_iter().map(sized).collect();
+                    self.defer(peer, full, &mut entries);
+                    self.queue_wants(peer, full, entries);
                 }
             }
             Received::Blocks(blocks) => {

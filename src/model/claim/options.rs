@@ -8,6 +8,7 @@ use super::Claim;
 use super::source::Source;
 use crate::constraint::Constraint;
 use crate::id::Cid;
+use crate::layout::{Code, LAYOUT_KEY};
 use crate::pin::{PinSpec, direct};
 use crate::remote::marks;
 
@@ -74,7 +75,12 @@ impl Options {
         let keys = self.metadata.keys().filter(|key| {
             !new.metadata.contains_key(*key) && !marks::is_mark(key) && *key != direct::DIRECT_KEY
         });
-        dropped.extend(keys.map(|key| format!("the metadata {key:?}")));
+        dropped.extend(keys.map(
+            |key| match Code::of(&self.metadata).filter(|_| key == LAYOUT_KEY) {
+                Some(code) => format!("the layout {code}"),
+                None => format!("the metadata {key:?}"),
+            },
+        ));
         if new.constraint.is_anywhere() && !self.constraint.is_anywhere() {
             dropped.push("the placement constraint".to_owned());
         }

@@ -24,6 +24,10 @@ pub struct ClusterDescription {
     pub unsized_pins: u64,
     /// Number of pins that have a placement constraint.
     pub constrained_pins: u64,
+    /// Number of shards of erasure-coded pins, each of which counts as a pin with one replica.
+    #[serde(default, with = "super::later")]
+    #[schemars(with = "u64")]
+    pub shards: u64,
 }
 
 /// What placement knows of a member.

@@ -180,6 +180,12 @@ struct Line {
     #[serde(default, rename = "unavailable")]
     #[schemars(with = "serde_json::Value")]
     _unavailable: IgnoredAny,
+    #[serde(default, rename = "layouts")]
+    #[schemars(with = "serde_json::Value")]
+    _layouts: IgnoredAny,
+    #[serde(default, rename = "split")]
+    #[schemars(with = "serde_json::Value")]
+    _split: IgnoredAny,
     #[serde(default, rename = "claim_count")]
     #[schemars(with = "serde_json::Value")]
     _claim_count: IgnoredAny,

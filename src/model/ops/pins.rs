@@ -10,6 +10,7 @@ use super::remotes::RemoteCopyInfo;
 use crate::claim::{ClaimId, Filter, Owner, Source};
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
+use crate::layout::Code;
 use crate::member::Liveness;
 use crate::pin::desire::Desire;
 use crate::pin::{ContentKind, ReplicaState};
@@ -79,6 +80,45 @@ pub struct PinInfo {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "bool")]
     pub still_public: bool,
+    /// Its parts, if it is spread or erasure-coded. There are several during a conversion, or if its claims differ.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Vec<LayoutInfo>")]
+    pub layouts: Vec<LayoutInfo>,
+    /// Whether only `layouts` keep the content, and its replicas have only the root block.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub split: bool,
+}
+
+/// The parts of a spread or erasure-coded pin.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutInfo {
+    /// `spread`, or the erasure code.
+    pub code: Code,
+    /// Whether the parts have all of the content yet.
+    pub state: LayoutState,
+    /// The number of parts so far.
+    pub parts: u64,
+    /// Their bytes, with parity and without replicas.
+    pub bytes: u64,
+    /// Those that are below their minimum of replicas.
+    pub lacking_parts: u64,
+    /// How many more failure domains can fail; `None` if it is incomplete, or some content cannot be read now.
+    pub tolerates: Option<u16>,
+    /// Why it has failed.
+    pub error: Option<String>,
+}
+
+/// How far a layout is built.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum LayoutState {
+    /// The content is being cut into parts.
+    Building,
+    /// Every block is in a part.
+    Complete,
+    /// The last attempt has failed; the cluster retries at a low rate.
+    Failed,
 }
 
 /// One owner's request to keep a root pinned.
@@ -110,6 +150,9 @@ pub struct ClaimInfo {
     /// What has made it; `None` on a standalone node, or from a master that does not record this.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub source: Option<Source>,
+    /// `spread` or an erasure code, if it asks for parts instead of whole replicas.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub layout: Option<Code>,
 }
 
 impl ClaimInfo {

@@ -17,6 +17,10 @@ use super::files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, File
 use super::follows::*;
 use super::index::*;
 use super::keys::*;
+use super::layouts::{
+    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutStepRequest,
+    LayoutStepped, PartLocateRequest, PartLocations,
+};
 use super::names::*;
 use super::overview::{LeaderReadings, Overview};
 use super::pin_local::{LocalPinPage, LocalPinsRequest};
@@ -57,6 +61,7 @@ mod cluster;
 mod content;
 mod files;
 mod index;
+mod layouts;
 mod members;
 mod monitoring;
 mod names;
@@ -115,7 +120,7 @@ macro_rules! gather {
 }
 
 gather! {
-    ([cluster content files index members monitoring names network pins remotes tasks users] [] [])
+    ([cluster content files index layouts members monitoring names network pins remotes tasks users] [] [])
     unary {}
     streamed {}
 }

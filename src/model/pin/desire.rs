@@ -35,10 +35,10 @@ impl Desire {
             cid: pin.spec.cid.clone(),
             granted: replica.granted,
             committed: replica.state.clone(),
-            size_bytes: pin.spec.size_bytes,
+            size_bytes: pin.spec.replica_bytes(None),
             sources: origin.into_iter().chain(holders).filter(|node| *node != me).collect(),
             has_copy: pin.pinned_on().any(|node| node != me),
-            is_block: pin.spec.cid.is_raw() || direct::is_direct(&pin.spec.metadata),
+            is_block: pin.spec.cid.is_raw() || direct::is_shallow(&pin.spec.metadata),
         })
     }
 

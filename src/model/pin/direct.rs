@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::id::{Cid, ParsedCid};
+use crate::layout;
 
 /// The reserved metadata key.
 pub const DIRECT_KEY: &str = "ipfs-kit.direct";
@@ -19,8 +20,14 @@ pub fn is_direct(metadata: &Metadata) -> bool {
     metadata.contains_key(DIRECT_KEY)
 }
 
-/// Metadata as it is stored.
+/// Whether the replicas of a pin with this metadata have only the root block: it is direct, or split.
+pub fn is_shallow(metadata: &Metadata) -> bool {
+    is_direct(metadata) || layout::is_split(metadata)
+}
+
+/// Metadata as a claim stores it.
 pub fn marked(mut metadata: Metadata, is_direct: bool) -> Metadata {
+    layout::set_split(&mut metadata, false);
     if is_direct {
         metadata.insert(DIRECT_KEY.to_owned(), "true".to_owned());
     } else {

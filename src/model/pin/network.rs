@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{Claim, Owner, Source};
+use crate::claim::{Claim, Source};
 use crate::limits;
 use crate::task::is_task_claim;
 
@@ -45,8 +45,7 @@ impl Announce {
 
     /// Whether a root is announced because of this claim.
     pub fn covers_claim(self, claim: &Claim) -> bool {
-        !matches!(claim.owner, Owner::Index | Owner::Files)
-            && self.covers(&claim.name, &claim.metadata)
+        !claim.owner.is_internal() && self.covers(&claim.name, &claim.metadata)
     }
 }
 

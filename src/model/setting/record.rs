@@ -51,6 +51,8 @@ impl TableId {
     pub const PRIVATE: Self = Self(31);
     /// The ID of each encrypted remote's current key, by its prefix.
     pub const REMOTE_ENCRYPTION: Self = Self(30);
+    /// Has a row while there are layouts.
+    pub const LAYOUTS: Self = Self(32);
 
     /// Whether members other than masters need its rows.
     pub fn is_in_views(self) -> bool {

@@ -61,9 +61,9 @@ fn golden_layouts() {
         roots,
         [
             "bafyreici6wsvqyc3qik3om4ewnjzsih2zh4o5gomactor72gwopockw2ry",
-            "bafyreif73duvqg6ipokwihx4pgqtuzlrnp7pnvizzm77hyvmcw7nupi6me",
-            "bafyreic247yl2kdmuycv3mwj4363rhg6makalxkziq7hbxd7t4fflap72q",
-            "bafyreidezdpltqjtznpxqzva2r6oq5nv7hhyzivrw6sluwmojuijbsie5e"
+            "bafyreiar4brfruh7bfdjb6ck22y6rzrob6fjsiur5k7agjejuunzjg2rz4",
+            "bafyreieg3nuq6ag2l2gq24p4475tyqe7aefb3ytycdomsgccnjm36lnzce",
+            "bafyreibzj6iskkcpnqrhec5b44xc3adun4belya2nupqhxuntmeys53fqe"
         ]
     );
 }
@@ -76,7 +76,7 @@ fn codes_are_parsed_within_their_limits() {
     for text in
         ["", "4", "4+", "1+0", "1+2", "4+0", "33+2", "4+9", "4+2+1", "4++2", "260+2", "4 + 2"]
     {
-        assert!(matches!(text.parse::<Code>(), Err(Error::Code)), "{text}");
+        assert!(text.parse::<Code>().is_err(), "{text}");
     }
 }
 

@@ -58,6 +58,27 @@ fn four_and_two_take_little_more_than_half_again() {
 }
 
 #[test]
+fn parts_that_are_smaller_than_a_block_waste_no_parity() {
+    let split = Split::of(code("4+2"), 1000, &blocks(9, [64 << 10; 40]));
+    assert_eq!(split.leaves.len(), 10);
+    assert!(stored_bytes(&split.leaves) < 61 * (64 << 10));
+}
+
+#[test]
+fn parts_grow_with_the_content_up_to_their_limit() {
+    let mut splitter = Splitter::new(Code::NONE, None, 100).growing_to(400);
+    let outputs =
+        blocks(10, vec![20; 20_000]).into_iter().flat_map(|it| splitter.push(&it).unwrap());
+    let len = |output| {
+        if let Output::Leaves(group) = output { Some(group.parts()[0].len_bytes()) } else { None }
+    };
+    let lens = Vec::from_iter(outputs.filter_map(len));
+    let averages =
+        lens.chunks_exact(256).map(|it| (it.iter().sum::<u64>() as f64 / 25_600.0).round());
+    assert_eq!(Vec::from_iter(averages)[..4], [1.0, 2.0, 4.0, 4.0]);
+}
+
+#[test]
 fn groups_stay_near_their_size_and_versions_share_most_of_them() {
     for code in [Code::NONE, code("4+2")] {
         let (mut content, target) = (blocks(3, vec![100; 20_000]), 5000 * code.data() as u64);

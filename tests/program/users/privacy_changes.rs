@@ -106,6 +106,8 @@ async fn a_member_that_was_down_serves_only_cached_blocks_that_are_still_public(
     master.says(&["pin", "rm", &tree]).await;
     assert_eq!(root(&master.json(&["add", "--private", &secret]).await), inner);
     let leecher = Node::up(&folder, &LEECHER).await;
+    // It serves nothing before it has heard from a master.
+    assert!(eventually(async || gateway(&leecher, &format!("/ipfs/{inner}")).await.0 != 503).await);
     let is_absent = async || {
         for node in [&master, &worker] {
             node.says(&["store", "gc"]).await;

@@ -10,7 +10,7 @@ import { PAGE_ROWS, chips, facts, failure, filters, heading, input, link, member
 const PROGRESS_ROWS = 8;
 const ARCHIVE_KEY = "ipfs-kit.archived";
 // Metadata that a pin's page shows as its state and its remote copies.
-const MARKS = [ARCHIVE_KEY, "ipfs-kit.remote"];
+const MARKS = [ARCHIVE_KEY, "ipfs-kit.remote", "ipfs-kit.layout"];
 const STATES = ["pinned", "archived", "partial", "pinning", "surplus", "failed"];
 
 const isDown = (replica) => replica.away || replica.liveness === "lost";
@@ -18,7 +18,18 @@ const isComing = (replica) => replica.state === "assigned" && !isDown(replica);
 const isFetching = (pin) => !pin.unavailable && pin.replicas.some(isComing);
 const isArchived = (pin) => pin.replicas_max === 0;
 const wanted = ({ replicas_min: min, replicas_max: max }) => (min === max ? `${min}` : `${min}–${max}`);
-const replicaCount = (it, live) => (isArchived(it) && !live ? muted("none") : [live, muted(` of ${wanted(it)}`)]);
+
+// `it` is a pin or a claim. The replicas of a split pin have only its root block.
+function replicaCount(it, live) {
+  const code = it.split ? it.layouts?.[0]?.code : it.layout;
+  if (isArchived(it) && !live) return muted("none");
+  return code && !isArchived(it) ? code : [live, muted(` of ${wanted(it)}`)];
+}
+
+function layoutText({ code, parts, bytes: size, state, tolerates, error }) {
+  const safety = tolerates == null ? "too many holders are down" : `tolerates ${tolerates} more ${tolerates === 1 ? "failure" : "failures"}`;
+  return `${code}: ${count(parts)} parts, ${bytes(size)}, ${{ building: "being built", failed: `failed: ${error}` }[state] ?? safety}`;
+}
 
 function pinStatus(pin) {
   if (pin.unavailable) return status("unavailable");
@@ -152,6 +163,7 @@ export const pin = {
       ["CID", h("code", it.cid)],
       ["Content", `${it.kind}, ${bytes(it.size_bytes)}${it.direct ? ", root block only" : ""}`],
       ["Replicas", replicaCount(it, it.replicas_live)],
+      ...(it.layouts ?? []).map((layout) => ["Layout", layoutText(layout)]),
       ["Created", when(it.created_ms)],
       ["Expires", it.expires_ms == null ? "never" : when(it.expires_ms)],
       ...Object.entries(it.metadata).filter(([name]) => !MARKS.includes(name)).map(([name, value]) => [h("code", name), value]),
@@ -159,7 +171,7 @@ export const pin = {
     const hidden = (it.claim_count ?? 0) - (it.claims?.length ?? 0);
     return [
       heading(pinName(it.name) || "Unnamed pin", { parent: "pins", detail: pinStatus(it), actions }),
-      h("div.halves", panel("Details", details), panel("Holders", replicaTable(it, done))),
+      h("div.halves", panel("Details", details), panel(it.split ? "Holders of the root block" : "Holders", replicaTable(it, done))),
       it.remotes?.length > 0 && panel("Remote copies", copyTable(it)),
       explanation && !isArchived(it) && panel("Placement", outcome(explanation, placement)),
       it.claims?.length > 0 && panel("Claims", claimTable(it), hidden > 0 && muted(`${count(hidden)} more not shown`)),

@@ -130,6 +130,7 @@ impl State {
             self.remove(PinRmRequest { name, source, ..PinRmRequest::of(old.cid) })?;
         }
         let claim = ClaimInfo {
+            layout: None,
             id: ClaimId(number),
             owner: Owner::Cluster,
             name,
@@ -173,6 +174,8 @@ impl State {
         Ok(PinInfo {
             private: false,
             still_public: false,
+            layouts: Vec::new(),
+            split: false,
             cid: cid.clone(),
             name: String::new(),
             status,

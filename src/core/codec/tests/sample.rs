@@ -82,6 +82,9 @@ impl<'de> Deserializer<'de> for Sampler<'_> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if type_name::<V::Value>() == type_name::<crate::layout::Code>() {
+            return visitor.visit_str("4+2");
+        }
         visitor.visit_string(format!("{:02x}", self.seed))
     }
 

@@ -29,6 +29,17 @@ pub struct Config {
     pub outside_max: usize,
     /// Blocks after which members are asked at once whether they have them.
     pub haves_max: usize,
+    pub asks: Asks,
+}
+
+/// The members that a fetch may ask.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Asks {
+    Everybody,
+    /// Those that were named.
+    Holders,
+    /// Of those, the ones that have not failed to respond a moment ago.
+    ResponsiveHolders,
 }
 
 impl Config {
@@ -41,11 +52,17 @@ impl Config {
         answer_ms: 10_000,
         outside_max: usize::MAX,
         haves_max: 1,
+        asks: Asks::Everybody,
     };
 
     /// For a reader that can do without: a gateway gets a request for each block, so it is asked for some only.
     pub const OPTIONAL: Self = Self { outside_max: 16, ..Self::READ };
 
+    /// For the blocks of one part, which can be rebuilt sooner than a search would find them.
+    pub const HOLDERS: Self = Self { asks: Asks::ResponsiveHolders, ..Self::READ };
+
+    /// The same after that has failed, because a holder may just have returned.
+    pub const ALL_HOLDERS: Self = Self { asks: Asks::Holders, ..Self::READ };
     /// For a copy of a whole DAG: as many questions as the line and the disk need to be busy all the time. Large blocks fill
     /// an answer long before there are so many, and the answers share the line, so each may take longer. A gateway gives
     /// everything below a block with it.
@@ -56,6 +73,7 @@ impl Config {
         answer_ms: 20_000,
         outside_max: 1,
         haves_max: 1,
+        asks: Asks::Everybody,
     };
 
     /// For copies of many single blocks, which may be anywhere.

@@ -29,8 +29,12 @@ struct Part {
 impl Copies {
     pub(super) fn of(pin: &Pin, state: &ClusterState, away: &BTreeSet<NodeId>) -> Self {
         let mut whole = Census::of(pin, state.members(), away);
-        whole.retired =
-            pin.replicas.keys().copied().filter(|node| state.is_retired(*node)).collect();
+        // A lost holder of a shard keeps the other shards out of its failure domain for as long as it is listed.
+        let is_lost = |node: &NodeId| state.members().get(node).is_some_and(|it| !it.is_present());
+        let goes = |node: &NodeId| {
+            state.is_retired(*node) || is_lost(node) && state.is_shard(&pin.spec.cid)
+        };
+        whole.retired = pin.replicas.keys().copied().filter(goes).collect();
         let settled_since_ms = whole.settled_since_ms;
         let placements = state.placements(pin);
         if placements.is_empty() {

@@ -134,6 +134,11 @@ impl ClusterState {
         self.measured_bytes(&spec.cid).or(spec.size_bytes)
     }
 
+    /// See [`PinSpec::replica_bytes`].
+    pub fn replica_bytes(&self, spec: &PinSpec) -> Option<u64> {
+        spec.replica_bytes(self.measured_bytes(&spec.cid))
+    }
+
     pub(crate) fn root_at(&self, slot: u32) -> Option<PinnedRoot> {
         let spec = self.pins.at(Slot(slot))?.read().spec;
         Some(PinnedRoot { is_direct: direct::is_direct(&spec.metadata), cid: spec.cid })

@@ -7,6 +7,7 @@ use crate::claim::{self, Claim, ClaimId, Key, Owner, REPLACED_PREFIX, REPLACED_T
 use crate::cluster::delta::Change;
 use crate::command::{Outcome, Placed, PlacedClaim, Refusal, Upsert};
 use crate::id::{Cid, NodeId};
+use crate::layout::{self, Code};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
@@ -155,7 +156,7 @@ impl ClusterState {
     }
 
     /// Whether a root is pinned, and has fewer replicas than both its minimum and `enough`.
-    pub(super) fn lacks_replicas(&self, root: &Cid, enough: u16) -> bool {
+    pub(in crate::state) fn lacks_replicas(&self, root: &Cid, enough: u16) -> bool {
         let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
         self.pins.get(root).map(SharedPin::read).is_some_and(|pin| {
             pin.pinned_on().filter(is_present).count() < enough.min(pin.spec.replicas_min).into()
@@ -266,7 +267,15 @@ impl ClusterState {
         let is_plain = owner == Owner::Cluster && !self.is_timed(owner, &spec.name);
         let id = if is_plain { ClaimId::FIRST } else { self.claims.next_id() };
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
-        let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
+        let mut pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
+        let only = Code::of(&spec.metadata).map(|_| [new_claim(key, wanted, id, created_ms)]);
+        if let Some(only) = only.filter(|it| self.splits_at_once(None, it)) {
+            layout::set_split(&mut pin.spec.metadata, true);
+            if !self.has_layout_for(&spec.cid, &only) {
+                pin.replicas.clear();
+            }
+            self.touch_layouts(&spec.cid, &only);
+        }
         self.put_pin(&spec.cid, Some(pin), out);
         self.emit_claim("added", &spec.cid, owner, &spec.name);
         let is_implied = key.source == self.implied_key(owner, spec).source;

@@ -11,7 +11,7 @@ use crate::state::ClusterState;
 
 impl ClusterState {
     /// Whether a remote has a copy that can be read back, as far as is known.
-    pub(crate) fn has_intact_copy(&self, root: &Cid) -> bool {
+    pub fn has_intact_copy(&self, root: &Cid) -> bool {
         self.remotes.all().any(|catalog| catalog.can_serve(root))
     }
 

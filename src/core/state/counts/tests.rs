@@ -56,7 +56,7 @@ fn scan(state: &ClusterState, away: &BTreeSet<NodeId>, visibility: Visibility) -
             all.archived += u64::from(
                 status.0 == crate::ops::PinStatusKind::Pinned && pin.spec.replicas_max == 0,
             );
-            match query::risk(state, away, &pin, status) {
+            match query::pin_health(state, away, &pin).2 {
                 Some(query::Risk::Unavailable) => all.unavailable += 1,
                 Some(query::Risk::UnderReplicated) => all.under_replicated += 1,
                 None => {}

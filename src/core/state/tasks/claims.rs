@@ -66,7 +66,8 @@ impl ClusterState {
         let replicas_min = spec.results.replicas.unwrap_or(min.min(pin.spec.replicas_min.max(1)));
         let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
         // Masters of earlier versions do not check this, and all must decide alike.
-        let is_direct = self.level().has(Feature::Batches) && direct::is_direct(&pin.spec.metadata);
+        let is_direct =
+            self.level().has(Feature::Batches) && direct::is_shallow(&pin.spec.metadata);
         let is_durable =
             pin.pinned_on().filter(is_present).count() >= replicas_min.into() && !is_direct;
         let spec = PinSpec {

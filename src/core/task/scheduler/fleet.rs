@@ -184,7 +184,8 @@ impl<'a> Fleet<'a> {
         let fanned = spec.fan_out.iter().flat_map(|fan_out| fan_out.roots.iter().cloned());
         let roots: BTreeSet<Cid> = inputs.chain(fanned).collect();
         let mut holders = BTreeMap::<NodeId, u64>::new();
-        for pin in roots.iter().filter_map(|root| Some(self.state.pins().get(root)?.read())) {
+        let kept = roots.iter().flat_map(|root| self.state.data_pins(root));
+        for pin in kept.filter_map(|root| Some(self.state.pins().get(root)?.read())) {
             for node in pin.pinned_on() {
                 let bytes = holders.entry(node).or_default();
                 *bytes = bytes.saturating_add(pin.spec.size_bytes.unwrap_or(1));

@@ -1,0 +1,174 @@
+//! Finds blocks in parts, on a master. It reads the lists of each group once, as soon as the group is added.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::locator::Locator;
+use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
+use ipfs_kit_core::ops::{self, Handles, PartHolders, PartLocateRequest, PartLocations, PartPlace};
+use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::remote::locator::BlockKey;
+use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_handlers::private::may_read;
+use ipfs_kit_handlers::{Caller, failure};
+use tokio::time::Instant;
+
+use crate::Layouts;
+use crate::shards::read_group;
+
+const READ_AT_ONCE: usize = 8;
+/// Between two attempts to read the lists that were not available.
+const RETRY_EVERY: Duration = Duration::from_secs(5);
+/// How long a request waits for lists. It is less than its sender waits.
+const READ_WITHIN: Duration = Duration::from_secs(8);
+const POLL: Duration = Duration::from_millis(20);
+/// Places of one block in a response.
+const PLACES_MAX: usize = 3;
+/// Places of one block that are compared.
+const PLACES_SEEN_MAX: usize = 16;
+
+/// An incomplete replica may have most blocks, so its holder comes after the others.
+pub(crate) fn holders_of(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    lists: &[Cid],
+) -> Vec<PartHolders> {
+    let of_part = |list: &Cid| {
+        let replicas = state.pins().get(list).map(|it| it.read().replicas).unwrap_or_default();
+        let mut holders =
+            Vec::from_iter(replicas.keys().copied().filter(|node| state.is_up(*node, away)));
+        holders.sort_by_key(|node| replicas[node].state != ReplicaState::Pinned);
+        PartHolders { list: list.clone(), holders }
+    };
+    lists.iter().map(of_part).collect()
+}
+
+/// Keeps the locator up to date. On other members than masters, the state has no layouts.
+pub(crate) async fn read_lists(service: &Layouts) {
+    let (consensus, mut failed, mut retry_at) =
+        (service.ctx.consensus(), Vec::new(), Instant::now());
+    loop {
+        let revision = consensus.state.read(|state| {
+            service
+                .locator
+                .write(|it| it.follow(state.layouts(), |list| state.pins().contains_key(list)));
+            state.layouts().revision()
+        });
+        let next = service
+            .locator
+            .write(|it| Vec::from_iter(it.unread.drain(..it.unread.len().min(READ_AT_ONCE))));
+        if !next.is_empty() {
+            let read = join_all(next.iter().map(|group| read_one(service, *group))).await;
+            failed
+                .extend(next.into_iter().zip(read).filter(|(_, is_read)| !is_read).map(|it| it.0));
+            retry_at = Instant::now() + RETRY_EVERY;
+            continue;
+        }
+        service.located_at.write(|at| *at = Some(revision));
+        if service.locator.write(Locator::purge) {
+            tokio::task::yield_now().await;
+            continue;
+        }
+        let changed = consensus
+            .until(|| consensus.state.read(|it| it.layouts().revision() != revision).then_some(()));
+        tokio::select! {
+            biased;
+            () = tokio::time::sleep_until(retry_at), if !failed.is_empty() => service.locator.write(|it| it.unread.extend(failed.drain(..))),
+            () = changed => {}
+        }
+    }
+}
+
+/// `false` if it has to be tried again.
+async fn read_one(service: &Layouts, number: u32) -> bool {
+    let Some(lists) = service.locator.read(|it| it.lists(number).map(<[_]>::to_vec)) else {
+        return true;
+    };
+    let away = service.ctx.away();
+    let parts = service.ctx.consensus().state.read(|state| holders_of(state, &away, &lists));
+    let Some(group) = read_group(&service.ctx, &parts).await else { return false };
+    for (shard, part) in (0..).zip(group.parts()) {
+        let places = Vec::from_iter(
+            part.entries()
+                .iter()
+                .map(|it| (BlockKey::of(&it.cid), PartPlace(number, shard, it.len))),
+        );
+        service.locator.write(|locator| locator.insert(places));
+        tokio::task::yield_now().await;
+    }
+    true
+}
+
+fn locations(service: &Layouts, cids: &[Cid]) -> PartLocations {
+    let (away, mut located, mut numbers) =
+        (service.ctx.away(), PartLocations::default(), BTreeMap::new());
+    let mut groups = BTreeMap::new();
+    service.ctx.consensus().state.read(|state| {
+        service.locator.read(|locator| {
+            for cid in cids {
+                let mut places = Vec::from_iter(locator.find(&cid.to_cid()).take(PLACES_SEEN_MAX));
+                for PartPlace(group, ..) in &places {
+                    groups.entry(*group).or_insert_with(|| {
+                        holders_of(state, &away, locator.lists(*group).unwrap_or_default())
+                    });
+                }
+                places.sort_by_cached_key(|PartPlace(group, shard, _)| {
+                    let parts = &groups[group];
+                    let is_down = |part: &PartHolders| part.holders.is_empty();
+                    (
+                        parts.get(usize::from(*shard)).is_none_or(is_down),
+                        parts.iter().filter(|it| is_down(it)).count(),
+                    )
+                });
+                places.truncate(PLACES_MAX);
+                for PartPlace(group, ..) in &mut places {
+                    *group = *numbers.entry(*group).or_insert_with(|| {
+                        located.groups.push(groups[&*group].clone());
+                        located.groups.len() as u32 - 1
+                    });
+                }
+                located.blocks.push(places);
+            }
+        });
+    });
+    located
+}
+
+impl Handles<ops::LayoutLocate, Caller> for Layouts {
+    async fn handle(
+        &self,
+        request: PartLocateRequest,
+        caller: Caller,
+    ) -> Result<PartLocations, Failure> {
+        let PartLocateRequest { mut cids, waits } = request;
+        if cids.len() > BLOCKS_PER_REQUEST_MAX {
+            return Err(failure(
+                Code::TooLarge,
+                format!("a request has at most {BLOCKS_PER_REQUEST_MAX} CIDs"),
+            ));
+        }
+        let is_hidden =
+            |cid: &Cid| cid.audience().is_some_and(|it| !may_read(&self.ctx, caller, it));
+        cids.truncate(cids.iter().position(is_hidden).unwrap_or(cids.len()));
+        let revision = self.ctx.consensus().state.read(|state| state.layouts().revision());
+        let until = Instant::now() + READ_WITHIN;
+        loop {
+            let is_current = self.located_at.read(|at| *at >= Some(revision));
+            let located = locations(self, &cids);
+            if !waits || is_current || located.blocks.first().is_none_or(|it| !it.is_empty()) {
+                return Ok(located);
+            }
+            if Instant::now() >= until {
+                return Err(failure(
+                    Code::Unavailable,
+                    "the lists of the parts are still being read".into(),
+                ));
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! What a node knows of layouts besides the state. None of it is stored.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use ipfs_kit_actors::service::ServiceRef;
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::LayoutId;
+use ipfs_kit_core::layout::locator::Locator;
+use ipfs_kit_core::ops::{LayoutBuildRequest, LayoutBuilt};
+use ipfs_kit_handlers::Context;
+use ipfs_kit_parts::Group;
+use tokio::sync::{Notify, OnceCell};
+use tokio::time::Instant;
+
+/// A build on this node.
+pub(crate) struct Build {
+    /// Until it has begun.
+    pub(crate) request: Option<LayoutBuildRequest>,
+    pub(crate) state: LayoutBuilt,
+    /// When the leader last asked for it.
+    pub(crate) asked: Instant,
+}
+
+pub struct Layouts {
+    pub(crate) ctx: Arc<Context>,
+    /// Where both are needed, the state is locked first.
+    pub(crate) locator: Shared<Locator>,
+    /// The revision of the layouts at which every list has been read, or tried.
+    pub(crate) located_at: Shared<Option<u64>>,
+    /// Until when readers that can ask all members do so, because no master has answered.
+    pub(crate) unlocated_until: Shared<Option<Instant>>,
+    /// The groups that blocks were last rebuilt from, by their first list.
+    pub(crate) groups: Shared<VecDeque<(Cid, Arc<OnceCell<Group>>)>>,
+    pub(crate) builds: Shared<BTreeMap<LayoutId, Build>>,
+    pub(crate) build_added: Notify,
+    /// On the leader: the failures in a row of the work on a layout, and when it is tried again.
+    pub(crate) retries: Shared<BTreeMap<LayoutId, (u32, Instant)>>,
+}
+
+impl Layouts {
+    pub fn service(ctx: Arc<Context>) -> ServiceRef<Self> {
+        ServiceRef::new(move || Self {
+            ctx: Arc::clone(&ctx),
+            locator: Shared::default(),
+            located_at: Shared::default(),
+            unlocated_until: Shared::default(),
+            groups: Shared::default(),
+            builds: Shared::default(),
+            build_added: Notify::new(),
+            retries: Shared::default(),
+        })
+    }
+}

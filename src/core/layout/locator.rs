@@ -1,0 +1,86 @@
+//! Which parts have which blocks, as far as a master has read their lists.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Bound;
+
+use crate::id::{Cid, ParsedCid};
+use crate::layout::{LayoutId, Layouts};
+use crate::ops::PartPlace;
+use crate::remote::locator::BlockKey;
+
+const PURGED_AT_ONCE: usize = 16_384;
+
+/// See the module. An entry has 28 bytes.
+#[derive(Default, Debug)]
+pub struct Locator {
+    blocks: BTreeSet<(BlockKey, PartPlace)>,
+    /// The lists of the groups that are known, by the number that their places have.
+    groups: BTreeMap<u32, Vec<Cid>>,
+    /// The first list of each of them.
+    known: BTreeSet<Cid>,
+    last: u32,
+    has_ended_groups: bool,
+    /// Where the current purge goes on.
+    purged: Option<Bound<(BlockKey, PartPlace)>>,
+    /// How many groups of each layout have been looked at.
+    seen: BTreeMap<LayoutId, usize>,
+    /// The groups whose lists have yet to be read.
+    pub unread: VecDeque<u32>,
+}
+
+impl Locator {
+    /// Queues new groups. It forgets those that are no longer pinned, and leaves their entries to [`Locator::purge`].
+    pub fn follow(&mut self, layouts: &Layouts, is_pinned: impl Fn(&Cid) -> bool) {
+        let (before, groups) = (self.seen.len(), self.groups.len());
+        self.seen.retain(|id, _| layouts.get(*id).is_some());
+        if self.seen.len() < before {
+            self.known.retain(|first| is_pinned(first));
+            self.groups.retain(|_, lists| self.known.contains(&lists[0]));
+            self.has_ended_groups |= self.groups.len() < groups;
+            self.unread.retain(|group| self.groups.contains_key(group));
+        }
+        for (id, layout) in layouts.iter() {
+            let seen = self.seen.insert(id, layout.groups.len()).unwrap_or(0);
+            for lists in layout.groups.iter().skip(seen) {
+                if lists.first().is_some_and(|first| self.known.insert(first.clone())) {
+                    self.last += 1;
+                    self.groups.insert(self.last, lists.clone());
+                    self.unread.push_back(self.last);
+                }
+            }
+        }
+    }
+
+    /// Looks through a slice of the entries for those of ended groups. Returns whether there is more to do.
+    pub fn purge(&mut self) -> bool {
+        let begin = || std::mem::take(&mut self.has_ended_groups).then_some(Bound::Unbounded);
+        let Some(from) = self.purged.take().or_else(begin) else { return false };
+        let slice = Vec::from_iter(
+            self.blocks.range((from, Bound::Unbounded)).take(PURGED_AT_ONCE).copied(),
+        );
+        for ended in slice.iter().filter(|(_, place)| !self.groups.contains_key(&place.0)) {
+            self.blocks.remove(ended);
+        }
+        self.purged = slice.last().copied().map(Bound::Excluded);
+        true
+    }
+
+    pub fn lists(&self, group: u32) -> Option<&[Cid]> {
+        self.groups.get(&group).map(Vec::as_slice)
+    }
+
+    pub fn insert(&mut self, blocks: impl IntoIterator<Item = (BlockKey, PartPlace)>) {
+        self.blocks.extend(blocks.into_iter().filter(|(_, it)| self.groups.contains_key(&it.0)));
+    }
+
+    /// The places of a block, the newest first.
+    pub fn find(&self, cid: &ParsedCid) -> impl Iterator<Item = PartPlace> {
+        let key = BlockKey::of(cid);
+        let range = (key, PartPlace(0, 0, 0))..=(key, PartPlace(u32::MAX, u8::MAX, u32::MAX));
+        self.blocks
+            .range(range)
+            .rev()
+            .map(|(_, place)| *place)
+            .filter(|it| self.groups.contains_key(&it.0))
+    }
+}

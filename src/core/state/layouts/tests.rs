@@ -1,0 +1,164 @@
+//! What a layout needs before it replaces anything, and what remains of it afterwards.
+
+use super::*;
+use crate::command::{Op, Outcome};
+use crate::constraint::Constraint;
+use crate::fixture::{World, cid, pin_spec, spec};
+use crate::invariant;
+use crate::layout::{Check, LAYOUT_KEY};
+use crate::level::Level;
+use crate::member::{Liveness, MemberSpec, Role};
+use crate::remote::evidence::CHECK_TTL_MS;
+use crate::setting::Setting;
+
+const ROOT: u64 = 1;
+/// The lists of a group, and their holders.
+const SHARDS: [(u64, u64); 3] = [(11, 2), (12, 3), (13, 4)];
+
+fn claim(world: &mut World, name: &str, code: Option<&str>) {
+    let metadata = code.iter().map(|code| (LAYOUT_KEY.to_owned(), (*code).to_owned())).collect();
+    let spec = PinSpec { name: name.to_owned(), metadata, ..pin_spec(ROOT, 1, 1) };
+    let claim = PlacedClaim {
+        placed: Placed { spec, holders: vec![NodeId(2)] },
+        constraint: Constraint::default(),
+    };
+    world.run(Op::Claim { owner: Owner::Cluster, claims: vec![claim] });
+}
+
+fn is_accepted(world: &mut World, op: LayoutOp) -> bool {
+    let outcome = world.run(op.into());
+    assert_eq!(invariant::check_state(&world.state), []);
+    !matches!(outcome, Outcome::Refused(_))
+}
+
+fn group(id: LayoutId, part_bytes_max: u64) -> LayoutOp {
+    let part = |(list, holder)| PlacedPart {
+        list: cid(list),
+        size_bytes: 10,
+        holders: vec![NodeId(holder)],
+    };
+    LayoutOp::Add(
+        id,
+        NewGroup { origin: NodeId(2), part_bytes_max, parts: SHARDS.map(part).into() },
+    )
+}
+
+fn completion(id: LayoutId) -> LayoutOp {
+    let size = ReplicaSize {
+        block_bytes: 20,
+        content_bytes_min: 0,
+        content_bytes_max: 20,
+        kind: ContentKind::File,
+    };
+    LayoutOp::Complete(id, LayoutContent { root: cid(ROOT), size, groups: 1 })
+}
+
+fn check(world: &World) -> Check {
+    Check { index: world.state.index(), at_ms: world.state.clock_ms() }
+}
+
+fn releases(world: &mut World, check: Check) -> bool {
+    is_accepted(world, LayoutOp::Release(cid(ROOT), check))
+}
+
+fn is_split(world: &World) -> bool {
+    layout::is_split(&world.state.pins()[&cid(ROOT)].read().spec.metadata)
+}
+
+/// A replicated pin whose claim asks for 2+1, with the data shards stored and the parity assigned.
+fn converting() -> (World, LayoutId) {
+    let mut world = World::with_workers(0);
+    for n in 2..6 {
+        world.join(MemberSpec { zone: n.to_string(), ..spec(n, Role::Worker) });
+    }
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    claim(&mut world, "a", None);
+    world.report(ROOT, 2, ReplicaState::Pinned);
+    claim(&mut world, "a", Some("2+1"));
+    let id = world.state.layouts().of(&cid(ROOT)).next().unwrap().0;
+    assert!(is_accepted(&mut world, group(id, 64)));
+    for (list, holder) in &SHARDS[..2] {
+        world.report(*list, *holder, ReplicaState::Pinned);
+    }
+    (world, id)
+}
+
+fn complete() -> (World, LayoutId) {
+    let (mut world, id) = converting();
+    world.report(13, 4, ReplicaState::Pinned);
+    assert!(is_accepted(&mut world, completion(id)));
+    (world, id)
+}
+
+#[test]
+fn replicas_are_released_only_for_a_complete_layout_with_a_fresh_check() {
+    let (mut world, id) = converting();
+    let early = check(&world);
+    assert!(!is_accepted(&mut world, completion(id)) && !releases(&mut world, early));
+    world.report(13, 4, ReplicaState::Pinned);
+    assert!(is_accepted(&mut world, completion(id)) && !releases(&mut world, early));
+
+    let (fresh, mut late, mut lost) = (check(&world), world.clone(), world.clone());
+    late.run_at(fresh.at_ms + CHECK_TTL_MS + 1, Op::Expire);
+    lost.set_liveness(4, Liveness::Lost);
+    assert!(!releases(&mut late, fresh) && !releases(&mut lost, fresh) && !is_split(&world));
+    assert!(releases(&mut world, fresh) && is_split(&world));
+}
+
+#[test]
+fn another_claim_keeps_its_replicas() {
+    let (mut world, _) = complete();
+    claim(&mut world, "b", None);
+    let fresh = check(&world);
+    assert!(!releases(&mut world, fresh) && !is_split(&world));
+}
+
+#[test]
+fn a_layout_stays_until_the_replicas_are_whole_again_and_then_leaves_nothing() {
+    let (mut world, id) = complete();
+    let fresh = check(&world);
+    assert!(releases(&mut world, fresh));
+    claim(&mut world, "a", None);
+    let fresh = check(&world);
+    assert!(!is_split(&world) && !releases(&mut world, fresh) && world.state.layout(id).is_ok());
+
+    world.report(ROOT, 2, ReplicaState::Pinned);
+    let fresh = check(&world);
+    assert!(releases(&mut world, fresh));
+    world.run_at(1_000, Op::Expire);
+    assert!(world.state.layouts().is_empty());
+    assert_eq!(Vec::from_iter(world.state.pins().keys()), [cid(ROOT)]);
+}
+
+#[test]
+fn a_later_builder_must_cut_alike() {
+    let (mut world, id) = converting();
+    assert!(is_accepted(&mut world, group(id, 64)) && !is_accepted(&mut world, group(id, 128)));
+    assert_eq!(world.state.layout(id).unwrap().groups.len(), 1);
+}
+
+#[test]
+fn tolerance_counts_down_with_the_holders_that_are_away() {
+    let (world, id) = complete();
+    let tolerance = |away: &[u64]| {
+        world
+            .state
+            .tolerance(world.state.layout(id).unwrap(), &away.iter().copied().map(NodeId).collect())
+    };
+    assert_eq!([tolerance(&[5]), tolerance(&[2]), tolerance(&[2, 4])], [Some(1), Some(0), None]);
+}
+
+#[test]
+fn an_import_that_nobody_claims_ends_at_its_deadline() {
+    let ((mut world, _), id) = (converting(), LayoutId::random([1; 8]));
+    let scheme = Scheme::new("2+1".parse().unwrap(), (1, 1), Constraint::default());
+    assert!(
+        is_accepted(&mut world, LayoutOp::Begin(id, scheme, 5_000))
+            && is_accepted(&mut world, group(id, 64))
+    );
+    world.run_at(4_000, Op::Expire);
+    assert_eq!(world.state.claim_count(&cid(11)), 2);
+    world.run_at(6_000, Op::Expire);
+    assert_eq!(world.state.claim_count(&cid(11)), 1, "the other layout keeps the part");
+    assert!(!is_accepted(&mut world, LayoutOp::Renew(id, 5_000)));
+}

@@ -1,0 +1,330 @@
+//! Turns a stream of blocks into the parts of a layout. This node keeps each group only until its holders have it.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::fetched::checked_block;
+use ipfs_kit_actors::content::store::Reclaim;
+use ipfs_kit_actors::planted::Bug;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_content::cid::{Block, Codec};
+use ipfs_kit_content::links::links;
+use ipfs_kit_core::claim::{Owner, Source};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::{Audience, Cid};
+use ipfs_kit_core::ops::{
+    self, LayoutContent, LayoutPlan, LayoutStep, LayoutStepRequest, LayoutStepped, PinInfo,
+    ReplicaSize,
+};
+use ipfs_kit_parts::{Group, Output, Splitter};
+use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use crate::proofs::Shown;
+use crate::refusals::{OVER_QUOTA, put_failure, stopping};
+use crate::replica_wait::{Awaited, wait_for_true_copies};
+use crate::{Context, failure};
+
+/// Small parts are replicated sooner, and repaired by more members at once.
+const FIRST_PART_BYTES: u64 = 16 << 20;
+/// Groups that wait for their holders while the next one is filled.
+const GROUPS_AT_ONCE: usize = 3;
+/// After this long a group is placed again, which fails if no member is left for one of its parts.
+const PLACE_EVERY: Duration = Duration::from_secs(30);
+/// How long failures are retried: elections, holders that fail, and a store that is full of replicated groups.
+const PATIENCE: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// A group whose blocks are stored, for as long as the handle lives.
+struct Stored {
+    parts: Vec<(Cid, u64)>,
+    _blocks: BlockStore,
+}
+
+enum Queued {
+    Put(BlockStore, VerifiedBlock),
+    Group(Stored),
+}
+
+/// The blocking half: hashing, parity and writing.
+struct Cutter {
+    splitter: Option<Splitter>,
+    /// The upload handles of the open groups.
+    leaves: BlockStore,
+    nodes: BlockStore,
+    queue: VecDeque<Queued>,
+    ready: VecDeque<Stored>,
+    /// The first list of each group.
+    groups: BTreeSet<Cid>,
+    block_bytes: u64,
+}
+
+fn split_failure(error: &ipfs_kit_parts::Error) -> Failure {
+    failure(Code::Content, format!("the content cannot be cut into parts: {}", with_causes(error)))
+}
+
+impl Cutter {
+    /// `None` ends the content.
+    fn cut(&mut self, batch: Option<Vec<Block>>) -> Result<(), ipfs_kit_parts::Error> {
+        let Some(batch) = batch else {
+            return self.splitter.take().map_or(Ok(()), |it| self.take(it.finish()?));
+        };
+        for block in batch {
+            let outputs = self.splitter.as_mut().map_or(Ok(Vec::new()), |it| it.push(&block))?;
+            let handle =
+                if links(&block.cid, &block.data)?.is_empty() { &self.leaves } else { &self.nodes };
+            self.queue.push_back(Queued::Put(handle.clone(), checked_block(block.cid, block.data)));
+            self.take(outputs)?;
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, outputs: Vec<Output>) -> Result<(), ipfs_kit_parts::Error> {
+        for output in outputs {
+            let (group, handle) = match output {
+                Output::Block(Block { cid, data }) => {
+                    // A list of leaves is also a block of a part with nodes.
+                    let also = (Codec::of(&cid) != Some(Codec::Raw)).then_some(&self.nodes);
+                    let put = |handle: &BlockStore| {
+                        Queued::Put(handle.clone(), checked_block(cid, data.clone()))
+                    };
+                    self.queue.extend([&self.leaves].into_iter().chain(also).map(put));
+                    continue;
+                }
+                Output::Leaves(group) => (group, &mut self.leaves),
+                Output::Nodes(group) => (group, &mut self.nodes),
+            };
+            let next = handle.for_upload();
+            let stored =
+                Stored { parts: lists_of(&group)?, _blocks: std::mem::replace(handle, next) };
+            if self.groups.insert(stored.parts[0].0.clone()) {
+                self.block_bytes += group.parts()[..group.code().data()]
+                    .iter()
+                    .map(|it| it.len_bytes())
+                    .sum::<u64>();
+                self.queue.push_back(Queued::Group(stored));
+            }
+        }
+        Ok(())
+    }
+
+    /// After an error it can be called again. Nothing is synced, because only the holders' replicas count.
+    fn store(&mut self) -> Result<(), Failure> {
+        while let Some(next) = self.queue.pop_front() {
+            match next {
+                Queued::Group(stored) => self.ready.push_back(stored),
+                Queued::Put(handle, block) => {
+                    if let Err(error) = handle.put_verified(std::slice::from_ref(&block)) {
+                        self.queue.push_front(Queued::Put(handle, block));
+                        return Err(put_failure(&error));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn lists_of(group: &Group) -> Result<Vec<(Cid, u64)>, ipfs_kit_parts::Error> {
+    let sized = |part: &ipfs_kit_parts::Part| {
+        part.list().map(|list| (list.cid.into(), part.len_bytes() + list.data.len() as u64))
+    };
+    group.parts().iter().map(sized).collect()
+}
+
+/// Builds one layout.
+#[derive(Clone, Copy)]
+pub struct Writer<'a> {
+    pub ctx: &'a Context,
+    pub plan: &'a LayoutPlan,
+    pub audience: Option<Audience>,
+    /// A user's quota.
+    pub max_bytes: Option<u64>,
+}
+
+/// Every block is in a part that had its replicas.
+#[derive(Clone, Copy, Default)]
+pub struct Written {
+    groups: u64,
+    /// Without parity.
+    pub block_bytes: u64,
+}
+
+impl Writer<'_> {
+    /// The blocks must have the internal CIDs of the audience.
+    pub async fn write(
+        self,
+        batches: impl Stream<Item = Result<Vec<Block>, Failure>> + Send,
+    ) -> Result<Written, Failure> {
+        let (blocks, max_bytes) = (&self.ctx.blocks, self.plan.part_bytes_max);
+        let splitter =
+            Splitter::new(self.plan.scheme.code, self.audience, max_bytes.min(FIRST_PART_BYTES));
+        let cutter = Cutter {
+            splitter: Some(splitter.growing_to(max_bytes)),
+            leaves: blocks.for_upload(),
+            nodes: blocks.for_upload(),
+            queue: VecDeque::new(),
+            ready: VecDeque::new(),
+            groups: BTreeSet::new(),
+            block_bytes: 0,
+        };
+        let (mut written, batches) = (Written::default(), pin!(batches));
+        let groups = stream::try_unfold(
+            (cutter, batches, &mut written),
+            |(mut cutter, mut batches, written)| async move {
+                while cutter.ready.is_empty() && cutter.splitter.is_some() {
+                    cutter = self.advance(cutter, batches.next().await.transpose()?).await?;
+                }
+                *written =
+                    Written { groups: cutter.groups.len() as u64, block_bytes: cutter.block_bytes };
+                Ok(cutter
+                    .ready
+                    .pop_front()
+                    .map(|group| (self.replicate(group), (cutter, batches, written))))
+            },
+        );
+        let replicated: BoxFuture<'_, Result<(), Failure>> =
+            Box::pin(groups.try_buffer_unordered(GROUPS_AT_ONCE).try_collect());
+        replicated.await?;
+        Ok(written)
+    }
+
+    async fn advance(
+        self,
+        mut cutter: Cutter,
+        batch: Option<Vec<Block>>,
+    ) -> Result<Cutter, Failure> {
+        let (mut batch, until) = (Some(batch), Instant::now() + PATIENCE);
+        loop {
+            let first = batch.take();
+            let job = move || {
+                let cut = first
+                    .map_or(Ok(()), |batch| cutter.cut(batch))
+                    .map_err(|error| split_failure(&error));
+                (cut.and_then(|()| cutter.store()), cutter)
+            };
+            let stored;
+            (stored, cutter) =
+                work(&*self.ctx.executor, WorkLane::Bulk, job).await.map_err(|_| stopping())?;
+            if self.max_bytes.is_some_and(|max| cutter.block_bytes > max) {
+                return Err(failure(Code::Quota, "the content is larger than the quota".into())
+                    .hint(OVER_QUOTA));
+            }
+            match stored {
+                Err(error) if error.code == Code::Full && Instant::now() < until => {
+                    tokio::time::sleep(PAUSE).await;
+                    self.reclaim().await;
+                }
+                stored => return stored.map(|()| cutter),
+            }
+        }
+    }
+
+    /// A failure shows when the store is full.
+    async fn reclaim(self) {
+        drop(self.ctx.store.ask_within(Reclaim, PATIENCE).await);
+    }
+
+    async fn replicate(self, group: Stored) -> Result<(), Failure> {
+        let mut failing_since = None;
+        loop {
+            match self.place_and_wait(&group.parts).await {
+                Ok(true) => break,
+                Ok(false) => failing_since = None,
+                Err(error)
+                    if error.code == Code::Replication
+                        && failing_since.get_or_insert_with(Instant::now).elapsed() < PATIENCE => {}
+                Err(error) => return Err(error),
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        // Before the store is full, because this node also holds parts.
+        let needed: u64 =
+            group.parts.iter().map(|(_, bytes)| bytes * (GROUPS_AT_ONCE as u64 + 2)).sum();
+        drop(group);
+        if self.ctx.blocks.stat().is_ok_and(|it| it.free_bytes < needed) {
+            self.reclaim().await;
+        }
+        Ok(())
+    }
+
+    /// Whether every part has its minimum of replicas, and their holders have proved it.
+    async fn place_and_wait(self, parts: &[(Cid, u64)]) -> Result<bool, Failure> {
+        let awaited = |(list, _): &(Cid, u64)| Awaited {
+            owner: Owner::Parts,
+            source: Source::Native,
+            name: self.plan.id.claim_name(),
+            news: self.ctx.cluster.pin_news.wait_for(list),
+        };
+        let claims = Vec::from_iter(parts.iter().map(awaited));
+        let pins =
+            self.step(LayoutStep::Add(self.plan.part_bytes_max, parts.to_vec())).await?.parts;
+        let (events, _unread) = mpsc::channel(1);
+        let wait = |(pin, claim): (PinInfo, usize)| {
+            claims[claim].news.knows(pin.revision);
+            wait_for_true_copies(self.ctx, pin, &claims[claim], &events)
+        };
+        let is_whole = pins.len() == parts.len();
+        let awaited =
+            if self.ctx.bugs.has(Bug::Parity) { self.plan.scheme.code.data() } else { parts.len() };
+        match tokio::time::timeout(
+            PLACE_EVERY,
+            try_join_all(pins.into_iter().zip(0..awaited).map(wait)),
+        )
+        .await
+        {
+            Ok(Err(error)) if error.code == Code::Replication => {
+                let reasons =
+                    error.message.split_once(" (").map_or("", |(_, it)| it.trim_end_matches(')'));
+                Err(failure(Code::Replication, format!("no holder could store a part ({reasons})"))
+                    .hint("`node.ls` shows the members' free space; free some, or add workers"))
+            }
+            Ok(Ok(shown)) => Ok(is_whole && shown.iter().all(|(_, it)| *it == Shown::All)),
+            // The next step says what is wrong.
+            Ok(Err(_)) | Err(_) => Ok(false),
+        }
+    }
+
+    /// Each step can be repeated.
+    pub async fn step(self, step: LayoutStep) -> Result<LayoutStepped, Failure> {
+        let (request, until) =
+            (LayoutStepRequest { id: self.plan.id, step }, Instant::now() + PATIENCE);
+        loop {
+            match self.ctx.ask::<ops::LayoutUpdate>(request.clone()).await {
+                Err(error) if error.code.is_retryable() && Instant::now() < until => {
+                    tokio::time::sleep(PAUSE).await
+                }
+                stepped => return stepped,
+            }
+        }
+    }
+
+    /// Waits for the repair of parts whose holders have failed meanwhile, as long as that makes progress.
+    pub async fn complete(
+        self,
+        root: Cid,
+        written: Written,
+        size: ReplicaSize,
+    ) -> Result<(), Failure> {
+        let step = LayoutStep::Complete(LayoutContent { root, size, groups: written.groups });
+        let (mut least, mut since) = (u64::MAX, Instant::now());
+        loop {
+            match self.step(step.clone()).await?.lacking {
+                0 => return Ok(()),
+                lacking if lacking < least => (least, since) = (lacking, Instant::now()),
+                lacking if since.elapsed() > 2 * PATIENCE => {
+                    return Err(failure(Code::Replication, format!("{lacking} parts have lost their holders, and are not being repaired"))
+                        .hint("`status` shows the members that are down; start or replace them, and try again"));
+                }
+                _ => {}
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+}

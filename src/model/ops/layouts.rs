@@ -1,0 +1,125 @@
+//! Requests and responses about the parts of spread and erasure-coded pins.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::pin_sizes::ReplicaSize;
+use super::pins::PinInfo;
+use crate::constraint::Constraint;
+use crate::id::{Cid, NodeId};
+use crate::layout::{Code, LayoutId, Scheme};
+
+/// An import whose blocks go straight into parts.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutBeginRequest {
+    pub id: LayoutId,
+    pub code: Code,
+    #[serde(default)]
+    pub replicas_min: Option<u16>,
+    #[serde(default)]
+    pub replicas_max: Option<u16>,
+    #[serde(default)]
+    pub constraint: Constraint,
+    /// How long its parts are kept unless it is renewed, in milliseconds.
+    pub ttl_ms: u64,
+}
+
+/// What the builder of a layout needs to know.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutPlan {
+    pub id: LayoutId,
+    pub scheme: Scheme,
+    /// The largest average size of a part that suits the members.
+    pub part_bytes_max: u64,
+}
+
+/// A builder's next step.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutStepRequest {
+    pub id: LayoutId,
+    pub step: LayoutStep,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum LayoutStep {
+    /// Pins the parts of a group, given by their lists and sizes, after the plan's `part_bytes_max`. The calling member
+    /// has their blocks.
+    Add(u64, Vec<(Cid, u64)>),
+    /// Keeps an import's parts for so many milliseconds from now.
+    Renew(u64),
+    /// Says that every block is in a group.
+    Complete(LayoutContent),
+}
+
+/// The DAG that a layout keeps.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutContent {
+    pub root: Cid,
+    pub size: ReplicaSize,
+    /// The distinct groups that the builder has added.
+    pub groups: u64,
+}
+
+/// What a step has led to.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutStepped {
+    /// The parts that were added.
+    pub parts: Vec<PinInfo>,
+    /// The parts whose missing replicas keep the layout from being completed.
+    pub lacking: u64,
+}
+
+/// Asks a member to build a layout, or to go on with it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutBuildRequest {
+    pub plan: LayoutPlan,
+    pub root: Cid,
+    /// IPFS peers that have the content.
+    #[serde(default)]
+    pub origins: Vec<String>,
+    /// The largest quota of those who want it.
+    #[serde(default)]
+    pub max_bytes: Option<u64>,
+}
+
+/// How far a build is.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum LayoutBuilt {
+    Running,
+    Complete,
+    Failed(String),
+}
+
+/// Blocks to find in parts.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PartLocateRequest {
+    /// At most 512.
+    pub cids: Vec<Cid>,
+    /// Whether to wait for lists that the master is still reading, if the first block is in no other.
+    #[serde(default)]
+    pub waits: bool,
+}
+
+/// Where blocks are.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PartLocations {
+    /// The parts of each group that `blocks` refers to.
+    pub groups: Vec<Vec<PartHolders>>,
+    /// In the order of the request, each with its best place first.
+    pub blocks: Vec<Vec<PartPlace>>,
+}
+
+/// A part, and the members that are up and may have its blocks, the best first.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PartHolders {
+    pub list: Cid,
+    pub holders: Vec<NodeId>,
+}
+
+/// A block's group, its shard there, and its size.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, JsonSchema,
+)]
+pub struct PartPlace(pub u32, pub u8, pub u32);
