@@ -6,6 +6,7 @@
 
 pub mod alerts;
 pub mod last;
+mod layouts;
 mod leases;
 mod moves;
 mod raft;
@@ -78,6 +79,7 @@ pub struct Checkers {
     roles: roles::Roles,
     alerts: alerts::Unreported,
     moves: moves::Moves,
+    conversions: layouts::Conversions,
     leases: leases::Leases,
     copies: remotes::Copies,
     views: views::Views,
@@ -125,6 +127,7 @@ impl Checkers {
             if self.newest > newest {
                 let jobs = &cluster.world.jobs;
                 handle.state(|state| {
+                    found.extend(self.conversions.observe(cluster, state));
                     found.extend(roles::cooled_down(state, cluster.cooldown_min_ms));
                     jobs.read(|jobs| found.extend(tasks::check(state, ledger, jobs)))
                 });
@@ -167,10 +170,16 @@ impl Checkers {
         if let Some(missing) = missing_segments(handle.blocks()) {
             found.push(violation("GC-2", format!("on {}, {missing}", machine.host)));
         }
-        for root in handle.held() {
+        let disk = &cluster.world.host(machine.host).disk;
+        for (root, is_shallow) in handle.scopes() {
+            let key = Key::from(root.to_cid());
+            let is_there = || handle.blocks().has(key) || disk.has_lost(handle.blocks(), &key);
             // What is corrupt or on a failed disk is no collection's fault; it is fetched again.
-            if let Err(missing) =
-                self.is_whole(handle.blocks(), &cluster.world.host(machine.host).disk, &root)
+            let checked = match is_shallow {
+                true => is_there().then_some(()).ok_or_else(|| "its block".to_owned()),
+                false => self.is_whole(handle.blocks(), disk, &root),
+            };
+            if let Err(missing) = checked
                 && handle.blocks().damaged().is_empty()
             {
                 let name = &cluster.world.host(machine.host).name;

@@ -7,10 +7,12 @@ use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::alert::{AlertKey, AlertKind};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::files::read_namespace;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::Violation;
+use ipfs_kit_core::layout::{Layout, Phase, is_split};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::pin::{ReplicaState, SharedPin};
+use ipfs_kit_core::pin::{Pin, ReplicaState, SharedPin};
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::setting::config::Key;
 use ipfs_kit_core::state::ClusterState;
@@ -51,6 +53,41 @@ fn lost_members(state: &ClusterState) -> BTreeSet<AlertKey> {
     lost.map(|member| AlertKey { kind: AlertKind::MemberLost, node: Some(member.id) }).collect()
 }
 
+/// Whether content is unavailable, and whether it is under-replicated.
+type Risk = (bool, bool);
+
+fn risk_of_layout(state: &ClusterState, layout: &Layout) -> Risk {
+    let count = |part: &Cid, wanted: ReplicaState| {
+        let replicas = state.pins()[part].read().replicas;
+        let holders = replicas
+            .iter()
+            .filter(|(_, it)| it.state == wanted)
+            .filter_map(|(node, _)| state.members().get(node));
+        holders.filter(|it| it.liveness != Liveness::Lost).count()
+    };
+    let is_lost = |group: &Vec<Cid>| {
+        let live = group.iter().filter(|part| count(part, ReplicaState::Pinned) > 0).count();
+        live < group.len().min(layout.scheme.code.data())
+    };
+    let is_short = |group: &Vec<Cid>| {
+        let min = usize::from(layout.scheme.replicas_in(group.len()).0);
+        group.iter().any(|part| {
+            count(part, ReplicaState::Pinned) + count(part, ReplicaState::Assigned) < min
+        })
+    };
+    let is_lost = layout.groups.iter().any(is_lost);
+    (is_lost, !is_lost && layout.groups.iter().any(is_short))
+}
+
+/// That of the safest form of a pin that has layouts. `own` is that of its replicas, if they are whole.
+fn least_risk(state: &ClusterState, pin: &Pin, own: Option<Risk>) -> Option<Risk> {
+    let layouts = || state.layouts().of(&pin.spec.cid).map(|(_, it)| it);
+    layouts().next().filter(|_| pin.spec.replicas_max > 0)?;
+    let complete = layouts().filter(|it| it.is_complete()).map(|it| risk_of_layout(state, it));
+    let is_failed = layouts().all(|it| matches!(it.phase, Phase::Building(Some(_))));
+    Some(complete.chain(own).min().unwrap_or((is_failed, false)))
+}
+
 /// The alerts that the pins call for, recounted from claims, replicas and copies without the product's counters.
 fn scan(state: &ClusterState) -> BTreeSet<AlertKind> {
     let mut kinds = BTreeSet::new();
@@ -78,6 +115,9 @@ fn scan(state: &ClusterState) -> BTreeSet<AlertKind> {
                 .iter()
                 .any(|it| count(ReplicaState::Pinned, &it.constraint) < it.replicas_min.into())
             && (coming == 0 || live + coming < pin.spec.replicas_min.into());
+        let own = (!is_split(&pin.spec.metadata)).then_some((is_unavailable, is_short));
+        let (is_unavailable, is_short) =
+            least_risk(state, &pin, own).unwrap_or((is_unavailable, is_short));
         let has_lost_files = is_files && (is_unavailable || (live == 0 && !has_copy));
         let has_kind = state.level().has(Feature::FullHealth);
         let found = [

@@ -9,6 +9,7 @@ use ipfs_kit_content::cid::Cid as ParsedCid;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, Violation};
+use ipfs_kit_core::pin::direct::is_shallow;
 use ipfs_kit_core::pin::{ReplicaState, SharedPin};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_store::blocks::{BlockStore, Key};
@@ -44,6 +45,7 @@ pub fn last(cluster: &Cluster, ledger: &Ledger) -> Vec<Violation> {
     found.extend(invariant::check_rest(state));
     found.extend(ledger.check(name, state));
     found.extend(admissions(cluster, state));
+    found.extend(super::layouts::last(cluster, state));
     for (name, handle) in &named {
         handle.view(|view| found.extend(invariant::check_view(name, view, state)));
         let Some(node) = handle.node() else { continue };
@@ -80,7 +82,16 @@ fn copies(name: &str, node: NodeId, blocks: &BlockStore, state: &ClusterState) -
         if replica.is_none_or(|replica| replica.state != ReplicaState::Pinned) {
             continue;
         }
-        if let Err(missing) = keys_below(blocks, cid) {
+        let read = match is_shallow(&pin.spec.metadata) {
+            true => blocks
+                .get(cid.to_cid())
+                .ok()
+                .flatten()
+                .map(drop)
+                .ok_or_else(|| "its block".to_owned()),
+            false => keys_below(blocks, cid).map(drop),
+        };
+        if let Err(missing) = read {
             found.push(violation("PIN-5", format!("{name} holds {cid} without {missing}")));
         }
     }
@@ -121,8 +132,9 @@ pub fn collected(handle: &Handle, short: &BTreeSet<Cid>, below: &mut Below) -> R
     let blocks = handle.blocks();
     let leases = blocks.leases();
     let added = leases.iter().filter_map(leased_import).map(|root| Cid::from(&root));
-    let mut kept = BTreeSet::new();
-    for root in added.filter(|root| short.contains(root)).chain(handle.held()) {
+    let (shallow, whole): (Vec<_>, Vec<_>) = handle.scopes().into_iter().partition(|it| it.1);
+    let mut kept = BTreeSet::from_iter(shallow.iter().map(|(root, _)| Key::from(root.to_cid())));
+    for root in added.filter(|root| short.contains(root)).chain(whole.into_iter().map(|it| it.0)) {
         let keys = match below.entry(root) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => {

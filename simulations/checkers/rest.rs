@@ -9,7 +9,7 @@ use ipfs_kit_core::ops::Moving;
 use ipfs_kit_core::pin::{Pin, ReplicaState};
 use ipfs_kit_core::replicas::drain;
 
-use super::{moves, roles, tasks};
+use super::{layouts, moves, roles, tasks};
 use crate::cluster::Cluster;
 
 /// What keeps a cluster from being at rest; `Ok` with the common index if nothing does.
@@ -90,7 +90,10 @@ fn settled(leader: &crate::cluster::node::Handle) -> Result<(), String> {
         if state.next_expiry_ms().is_some_and(|at_ms| at_ms <= state.clock_ms()) {
             return Some("a pin is past its end".to_owned());
         }
-        if let Some(unfinished) = tasks::unfinished(state).or_else(|| moves::unfinished(state)) {
+        if let Some(unfinished) = [tasks::unfinished, moves::unfinished, layouts::unfinished]
+            .iter()
+            .find_map(|it| it(state))
+        {
             return Some(unfinished);
         }
         let violation = invariant::check_rest(state).into_iter().next()?;

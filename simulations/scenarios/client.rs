@@ -15,8 +15,10 @@ use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Audience, Cid, NodeId};
 use ipfs_kit_core::index::DEPTH_KEY;
+use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::ops::{
-    CidRequest, Nothing, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinStatus, StoreGc,
+    CidRequest, Nothing, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinSet, PinSetRequest,
+    PinStatus, StoreGc,
 };
 use ipfs_kit_core::remote::marks::REMOTE_KEY;
 use tokio::sync::mpsc;
@@ -128,6 +130,32 @@ pub async fn add(
         }
         Err(reason) => Added::Unknown(reason),
     }
+}
+
+/// Changes the only claim that a node's operator has on a root to a layout, or without a code to whole replicas.
+pub async fn convert(
+    cluster: &Shared<Cluster>,
+    at: HostId,
+    cid: &Cid,
+    code: Option<&str>,
+    replicas: u16,
+) -> Result<(), String> {
+    let replicas = Some(replicas).filter(|_| code.is_none_or(|it| it == "spread"));
+    let request = PinSetRequest {
+        cid: cid.public(),
+        name: None,
+        replicas_min: replicas,
+        replicas_max: replicas,
+        expires_in_ms: None,
+        no_expire: false,
+        metadata: code.iter().map(|code| (LAYOUT_KEY.to_owned(), (*code).to_owned())).collect(),
+        unset: code.is_none().then(|| LAYOUT_KEY.to_owned()).into_iter().collect(),
+        constraint: None,
+    };
+    let what = format!("convert {cid} to {code:?}");
+    ask(cluster, at, &what, |node| async move { api::run::<PinSet>(&*node, request).await })
+        .await
+        .map(drop)
 }
 
 /// The name of claims on what somebody else has added.
@@ -257,6 +285,7 @@ impl Client {
             let mine = self.rng.pick(&self.mine).cloned();
             // Any request may fail; the trace says which.
             let _ = match (self.rng.within(0..=99), mine) {
+                (48..=59, Some((cid, _))) => self.convert(&cid).await,
                 (60..=69, Some((cid, number))) => self.end(&cid, number).await,
                 // A leecher's operator has no private pins, and its claim would make a public one.
                 (70..=88, Some((cid, _))) if cid.is_private() => {
@@ -290,7 +319,10 @@ impl Client {
         let life_ms = self.rng.within(LIFE_MIN_MS..=LIFE_MAX_MS);
         let options = AddOptions {
             name: name_of(number),
-            metadata: [(DEPTH_KEY.into(), (number % 3).to_string())].into(),
+            metadata: [(DEPTH_KEY.into(), (number % 3).to_string())]
+                .into_iter()
+                .chain(self.layout(200))
+                .collect(),
             replicas_min: Some(self.rng.within(1..=u64::from(max)) as u16),
             replicas_max: Some(max),
             expires_in_ms: expires.then_some(life_ms),
@@ -308,6 +340,22 @@ impl Client {
             }
             Added::Unknown(reason) => Err(reason),
         }
+    }
+
+    /// The metadata that asks for a layout, so many times in a thousand.
+    fn layout(&mut self, per_mille: u32) -> Option<(String, String)> {
+        let code = self
+            .rng
+            .pick(&["spread", "2+1", "2+1", "2+2"])
+            .filter(|_| self.rng.chance(per_mille))?;
+        Some((LAYOUT_KEY.to_owned(), (*code).to_owned()))
+    }
+
+    async fn convert(&mut self, cid: &Cid) -> Result<(), String> {
+        let masters = self.cluster.borrow().running_masters();
+        let at = *self.rng.pick(&masters).ok_or("no master runs")?;
+        let (code, replicas) = (self.layout(750).map(|it| it.1), self.rng.within(1..=3) as u16);
+        convert(&self.cluster, at, cid, code.as_deref(), replicas).await
     }
 
     /// Has every node collect around the next moments, slowly, whatever is pinned in them.
@@ -391,6 +439,7 @@ impl Client {
         let replaces = self.last_claim.replace(Box::new(made)).filter(|_| self.rng.chance(500));
         let request = PinAddRequest {
             constraint,
+            metadata: self.layout(200).into_iter().collect(),
             name,
             source,
             replaces,

@@ -13,6 +13,8 @@ mod healthy;
 #[cfg(test)]
 mod joining;
 mod jumps;
+#[cfg(test)]
+mod layouts;
 mod leaving;
 mod liar;
 mod members;

@@ -1,0 +1,125 @@
+//! Spread and erasure-coded pins.
+
+use ipfs_kit_actors::api::AddOptions;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::{LAYOUT_KEY, is_split};
+use ipfs_kit_core::member::Role;
+use ipfs_kit_simulations::checkers::at_rest;
+use ipfs_kit_simulations::content::Content;
+use ipfs_kit_simulations::runner::{play_scene, play_scene_with};
+use ipfs_kit_simulations::scenarios::client::{self, Added};
+use ipfs_kit_simulations::scenarios::convergence::{self, REST_MS};
+use ipfs_kit_simulations::scenarios::{LEECHER, WORKERS, story};
+use ipfs_kit_simulations::stage::{Broken, Stage};
+use ipfs_kit_simulations::world::HostId;
+use ipfs_kit_simulations::world::net::Outage;
+
+/// After this long only the holders have a block.
+const COLLECTED_MS: u64 = 200_000;
+
+/// The codes of a pin's layouts, and whether it is split.
+fn form(stage: &Stage, cid: &Cid) -> (Vec<String>, bool) {
+    let (_, leader) = stage.cluster.borrow().leader().unwrap();
+    let form = leader.state(|state| {
+        let codes = state.layouts().of(cid).map(|(_, it)| it.scheme.code.to_string()).collect();
+        (codes, is_split(&state.pins()[cid].read().spec.metadata))
+    });
+    form.unwrap()
+}
+
+async fn add(stage: &mut Stage, at: HostId, content: Content, code: &str) -> Result<Cid, Broken> {
+    let options =
+        AddOptions { metadata: [(LAYOUT_KEY.into(), code.into())].into(), ..AddOptions::default() };
+    let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+    match stage.during(client::add(&cluster, &ledger, at, content, options)).await? {
+        Added::Acknowledged(cid) => Ok(cid),
+        Added::Unknown(reason) => panic!("{reason}"),
+    }
+}
+
+/// After the first, the second, and every further log entry of a conversion, all machines lose power.
+fn convert_with_crashes(from: Option<&str>, to: Option<&'static str>) {
+    let members =
+        [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("w3", Role::Worker)];
+    play_scene_with(&members, 7, async |stage| {
+        story::gather(stage).await?;
+        let cluster = stage.cluster.clone();
+        for entries in 0.. {
+            let content = Content::of_crumbs(stage.seed, entries, 8);
+            let cid = match from {
+                Some(code) => add(stage, HostId(1), content, code).await?,
+                None => story::add_content(stage, HostId(1), content).await?,
+            };
+            stage.until("rest before the conversion", REST_MS, at_rest).await?;
+            stage.during(client::convert(&cluster, HostId(0), &cid, to, 2)).await?.unwrap();
+            let wanted = (Vec::from_iter(to.map(str::to_owned)), to.is_some());
+            let (until, deadline_ms) =
+                (stage.checkers().newest() + entries, stage.now_ms() + REST_MS);
+            while stage.checkers().newest() < until
+                && form(stage, &cid) != wanted
+                && stage.now_ms() < deadline_ms
+            {
+                stage.step().await?;
+            }
+            let was_done = form(stage, &cid) == wanted;
+            (0..members.len())
+                .for_each(|host| cluster.borrow_mut().crash(HostId(host), Outage::Power));
+            convergence::heal(&mut cluster.borrow_mut());
+            stage.until("rest after the crash", REST_MS, at_rest).await?;
+            assert_eq!(form(stage, &cid), wanted, "after {entries} entries");
+            if was_done {
+                assert!(entries > 0, "no crash has met the conversion");
+                break;
+            }
+        }
+        convergence::run(stage, None).await
+    });
+}
+
+#[test]
+fn replicas_become_shards_despite_a_crash_at_any_step() {
+    convert_with_crashes(None, Some("2+1"));
+}
+
+#[test]
+fn a_spread_pin_becomes_shards_despite_a_crash_at_any_step() {
+    convert_with_crashes(Some("spread"), Some("2+1"));
+}
+
+#[test]
+fn shards_become_replicas_despite_a_crash_at_any_step() {
+    convert_with_crashes(Some("2+1"), None);
+}
+
+#[test]
+fn what_a_leecher_has_added_is_read_without_any_one_worker() {
+    play_scene(8, async |stage| {
+        story::gather(stage).await?;
+        for (number, worker) in (0..).zip(WORKERS) {
+            let cid =
+                add(stage, LEECHER, Content::of_crumbs(stage.seed, number, 40), "2+1").await?;
+            stage.until("rest after the add", REST_MS, at_rest).await?;
+            assert_eq!(form(stage, &cid), (vec!["2+1".to_owned()], true));
+            stage.pass(COLLECTED_MS).await?;
+            stage.cluster.borrow_mut().crash(worker, Outage::Process);
+            client::read_back(stage, HostId(0), &cid).await?;
+            stage.cluster.borrow_mut().start(worker);
+            stage.until("rest with the worker", REST_MS, at_rest).await?;
+        }
+        convergence::run(stage, None).await
+    });
+}
+
+/// The masters are in the workers' zones, and stand in for them.
+#[test]
+fn the_shards_of_one_lost_worker_after_the_other_are_rebuilt() {
+    play_scene(9, async |stage| {
+        story::gather(stage).await?;
+        let cid = add(stage, HostId(0), Content::of_crumbs(stage.seed, 0, 40), "2+1").await?;
+        for worker in WORKERS {
+            stage.pass(COLLECTED_MS).await?;
+            stage.cluster.borrow_mut().crash(worker, Outage::Power);
+        }
+        client::read_back(stage, LEECHER, &cid).await
+    });
+}
