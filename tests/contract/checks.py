@@ -6,6 +6,7 @@ A check is repeated until it passes or the cluster's patience has run out, so a 
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 
 from actions_follows import follow_version
 from cluster import REMOTES, USERS, Cluster, Node, concurrently
@@ -135,13 +136,24 @@ def packed_digests(cluster: Cluster) -> set[bytes]:
 
 
 def check_health(cluster: Cluster, needed: dict[bytes, str]) -> None:
-    """Health is critical if a needed block is on no running member and in no pack. `needed` describes them by CID."""
+    """Health is critical if a needed block is on no running member, in no pack, and cannot be decoded.
+
+    `needed` describes them by CID.
+    """
+
+    def is_decoded(cid: bytes) -> bool:
+        with suppress(Failed):
+            client = replace(cluster.api, timeout_seconds=2)
+            return has_parity and digest(client.send("native", f"GET /block/{text(cid)}")) == cid[-32:]
+        return False
+
+    has_parity = any(it["code"] != "spread" for pin in cluster.pins().values() for it in pin.get("layouts", []))
 
     def attempt() -> None:
         present = stored_digests(cluster.members) | packed_digests(cluster)
-        if missing := [what for cid, what in needed.items() if cid[-32:] not in present]:
+        if missing := next((it for cid, it in needed.items() if cid[-32:] not in present and not is_decoded(cid)), ""):
             health = cluster.api.call("cluster.overview")["health"]
-            require(health["level"] == "critical", f"health is {health}, but no copy is left of {missing[0]}")
+            require(health["level"] == "critical", f"health is {health}, but no copy is left of {missing}")
 
     try:
         cluster.retry(attempt)

@@ -64,7 +64,7 @@ class Node(nodes.Node):
         cluster.callback(self.unmount)
         cluster.callback(self.kill)
         self.address = address = f"127.0.0.1:{self.port + 4}"
-        self.run("init", "--name", name, "--listen", address, "--advertise", address, *init)
+        self.run("init", "--name", name, "--zone", name, "--listen", address, "--advertise", address, *init)
         self.api = Client(self.port, (self.disk / "data/api.token").read_text().strip())
 
     def mount_empty(self) -> None:

@@ -42,6 +42,8 @@ class Step:
     expiry: str = ""
     replicas: int | None = None
     remote: str = ""
+    # "spread" or an erasure code.
+    layout: str = ""
 
 
 class Action(NamedTuple):
@@ -174,7 +176,8 @@ class Call:
                 retry(attempt, WAIT_SECONDS)
 
     def metadata(self) -> dict[str, str] | None:
-        return {"ipfs-kit.remote": self.step.remote} if self.step.remote else None
+        metadata = {"ipfs-kit.remote": self.step.remote, "ipfs-kit.layout": self.step.layout}
+        return {key: value for key, value in metadata.items() if value} or None
 
     def native_options(self) -> Query:
         replicas = {"replicas_min": self.step.replicas, "replicas_max": self.step.replicas}
@@ -184,7 +187,7 @@ class Call:
     def cluster_options(self) -> Query:
         expiry = self.expiry_ms and f"{self.expiry_ms}ms"
         options = {"name": self.name, "replication": self.step.replicas, "expire-in": expiry}
-        return options | {"meta-ipfs-kit.remote": self.step.remote or None}
+        return options | {f"meta-{key}": value for key, value in (self.metadata() or {}).items()}
 
 
 def has_replica(pin: Any) -> bool:

@@ -69,6 +69,9 @@ def draw_history(seed: int) -> Iterator[Step]:
     dags = rng.sample(sorted(pool(seed).keys() - {"absent"}), rng.choice([2, 3])) + ["result"] * ("task" in features)
     names = rng.sample(NAMES, 2) + rng.choice([[], [""], ["@", *rng.sample(PRODUCT_NAMES, 2)]])
     standalone_share, remote_share = rng.choice([0, 0, 0.7]), 0.5 if "remote" in features else 0.05
+    # It has its own generator, so that it leaves the other fields of a seed's steps as they are.
+    layouts = random.Random(f"layouts {seed}")
+    codes = layouts.choice([[""], ["", "", "spread", "2+1", "2+1"]])
 
     def draw(number: int, burst: int) -> Step:
         do = pick(rng, action, features)
@@ -89,6 +92,7 @@ def draw_history(seed: int) -> Iterator[Step]:
             expiry=rng.choice(["", "", "", "", "", "soon", "late"]),
             replicas=rng.choice([None, None, 1, 0 if remote else 2]),
             remote=remote,
+            layout=layouts.choice(codes),
         )
 
     pins: list[Step] = []

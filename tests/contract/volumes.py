@@ -21,6 +21,7 @@ def empty_volume(cluster: Cluster, histories: list[History], step: Step) -> None
     nodes = cluster.members[1:] if step.shape == "gone" or cluster.setup.masters == 1 else cluster.members
     node = nodes[step.node % len(nodes)]
     settings = {"NAME": node.name, "ROLE": node.role, "LISTEN": node.address, "ADVERTISE": node.address}
+    settings["ZONE"] = node.name
     settings["CLUSTER_SEEDS"] = ",".join(it.address for it in cluster.members if it.role == "master")
     settings["API_TOKEN_FILE"] = cluster.secret(node.api.token)
     node.unattended = {f"IPFS_KIT_{name}": value for name, value in settings.items()}
@@ -66,7 +67,10 @@ def make_expendable(cluster: Cluster, histories: list[History], node: Node) -> b
         roots = (node.client(user).call("files.stat", path="/")["cid"] for user in (OPERATOR, *USERS))
         pins = [*cluster.pins().values(), *filter(None, map(cluster.api.pin, roots))]
         holders = [{it["node"] for it in pin["replicas"] if it["state"] == "pinned"} for pin in pins]
-        if {number} in holders or any(cid[-32:] in only_here for cid in needed):
+        # The holders of parts are not shown.
+        is_exposed = any(it.get("tolerates") == 0 for pin in pins for it in pin.get("layouts", []))
+        is_exposed &= node.api.call("store.stat")["roots"] > 0
+        if {number} in holders or is_exposed or any(cid[-32:] in only_here for cid in needed):
             cluster.api.call("node.drain", node=node.name)
             raise Failed("it has a last copy")
 
