@@ -1,0 +1,143 @@
+"""The cases of layouts.sh."""
+
+import itertools
+import os
+import sys
+
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
+from layouts_nodes import MIB, STEP_SECONDS_MAX, Cluster, digest_of_output, large_file
+
+FILE_BYTES = 2000
+ERASURE = ("--erasure", "4+2")
+
+
+def small_files(network):
+    root = network.path()
+    for number in range(network.options.files):
+        path = root / str(number // 1000) / str(number)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(os.urandom(FILE_BYTES))
+    return root
+
+
+def small_cluster(network, workers=7, **options):
+    """A cluster in which one large file fits no worker, and that file with its digest."""
+    cluster, file = Cluster(network, workers, network.options.mib * MIB // 2, **options), network.path()
+    return cluster, file, large_file(file, network.options.mib)
+
+
+def assert_stored(cluster, low, high):
+    """The bounds are multiples of the large file."""
+    size = cluster.network.options.mib * MIB
+    wait_for(f"at most {high} times the file is stored", lambda: cluster.stored_bytes() <= high * size + MIB, pause=1)
+    assert cluster.stored_bytes() >= low * size
+
+
+def every_pair_of_workers_stops(network):
+    options, file, tree = network.options, network.path(), small_files(network)
+    cluster = Cluster(network, 7, (options.mib * MIB + options.files * FILE_BYTES) // 3)
+    master, digest = cluster.master, large_file(file, options.mib)
+    large, small = master.add(file, *ERASURE), master.add(tree, *ERASURE)
+    plain = network.own()
+    plain.timeout_seconds = STEP_SECONDS_MAX
+    assert (plain.add(file, "--only-hash"), plain.add(tree)) == (large, small)
+    expected = {("cat", large): digest, ("dag", "export", small): digest_of_output(plain, "dag", "export", small)}
+    plain.stop()
+    assert sorted(pin["cid"] for pin in master.json("pin", "ls")) == sorted([large, small])
+    for pair in itertools.combinations(cluster.workers, 2):
+        with cluster.without(*pair):
+            for command, digest in expected.items():
+                assert digest_of_output(master, *command) == digest, command
+    for cid in large, small:
+        cluster.wait_for_layout(cid, "4+2", 2)
+
+    with cluster.without(*cluster.workers[:4]):
+        error = master.error("cat", large)
+        assert "E_UNAVAILABLE" in error and "too many holders" in error, error
+        cluster.wait_for_layout(large, "4+2", None)
+        wait_for("health is critical", lambda: b'"critical"' in master.execute("--output", "json", "health").stdout)
+    assert digest_of_output(master, "cat", large) == expected["cat", large]
+
+
+def kubo_fetches_with_two_workers_down(network):
+    (cluster, file, digest), tree, kubo = small_cluster(network), small_files(network), network.kubo()
+    kubo.timeout_seconds = STEP_SECONDS_MAX
+    large, small = (cluster.master.add(it, "--profile", "unixfs-v0-2015", *ERASURE) for it in (file, tree))
+    private = cluster.master.add(network.file(3 * MIB), "--private", *ERASURE)
+    assert [kubo.text("add", "-Qr", "--only-hash", it) for it in (file, tree)] == [large, small]
+    with cluster.without(*cluster.workers[:2]):
+        kubo.connect(cluster.workers[-1])
+        kubo.run("pin", "add", large, small)
+        for cid in private, cluster.master.json("refs", private)[0]["cid"]:
+            assert "deadline" in kubo.error("--timeout=2s", "block", "get", cid)
+    assert digest_of_output(kubo, "--offline", "cat", large) == digest
+
+
+def a_fetch_from_kubo_streams_through_a_small_node(network):
+    (cluster, file, digest), kubo = small_cluster(network), network.kubo()
+    cid = kubo.add(file)
+    cluster.master.run("pin", "add", cid, "--spread", "--replicas", 2, "--origin", kubo.address(), "--wait")
+    kubo.stop()
+    cluster.wait_for_layout(cid, "spread", 1)
+    with cluster.without(cluster.workers[0]):
+        assert digest_of_output(cluster.master, "cat", cid) == digest
+    assert_stored(cluster, 2, 2.05)
+
+
+def a_pin_is_converted_and_converted_back(network):
+    cluster, file = Cluster(network, 6, 4 * network.options.mib * MIB), network.path()
+    master, digest = cluster.master, large_file(file, network.options.mib)
+    cid = master.add(file, "--replicas", 3)
+    master.run("pin", "set", cid, *ERASURE)
+    cluster.wait_for_layout(cid, "4+2", 2)
+    assert_stored(cluster, 1.5, 1.7)
+    master.run("pin", "add", cid, "--name", "whole", "--replicas", 1, "--wait")
+    assert_stored(cluster, 2.5, 4.7)
+    master.run("pin", "rm", cid, "--name", "whole")
+    master.run("pin", "set", cid, "--erasure", "2+1")
+    cluster.wait_for_layout(cid, "2+1", 1)
+    with cluster.without(cluster.workers[0]):
+        assert digest_of_output(master, "cat", cid) == digest
+    master.run("pin", "set", cid, "--whole", "--replicas", 2)
+    wait_for("the layout ends", lambda: not cluster.layouts(cid), 120)
+    assert_stored(cluster, 2, 2)
+    assert digest_of_output(master, "cat", cid) == digest
+    master.run("pin", "rm", cid)
+    assert_stored(cluster, 0, 0)
+
+
+def lost_shards_are_rebuilt(network):
+    cluster, file, digest = small_cluster(network, repair_grace="2s")
+    cid = cluster.master.add(file, *ERASURE)
+    for lost in cluster.workers[:2]:
+        lost.kill()
+        wait_for("the worker is away", lambda: cluster.layouts(cid) == [("4+2", 1)])
+        cluster.add_worker()
+        cluster.wait_for_layout(cid, "4+2", 2)
+    for worker in cluster.workers[2:4]:
+        worker.kill()
+    assert digest_of_output(cluster.master, "cat", cid) == digest
+
+
+def too_few_domains_are_refused(network):
+    cluster = Cluster(network, 3, 64 * MIB)
+    error = cluster.master.error("add", network.file(MIB), *ERASURE)
+    assert "needs 6 failure domains" in error, error
+    assert cluster.master.json("pin", "ls") == []
+
+
+CASES = [
+    every_pair_of_workers_stops,
+    kubo_fetches_with_two_workers_down,
+    a_fetch_from_kubo_streams_through_a_small_node,
+    a_pin_is_converted_and_converted_back,
+    lost_shards_are_rebuilt,
+    too_few_domains_are_refused,
+]
+
+if __name__ == "__main__":
+    parser = parser_of("layouts.sh", "--kubo")
+    parser.add_argument("--mib", type=int, default=96)
+    parser.add_argument("--files", type=int, default=2000)
+    sys.exit(run(parser, CASES))
