@@ -96,6 +96,8 @@ _PIN = {
     "public": _flag(_switch("true"), "metadata/ipfs-kit.public", "Announce the pin to the IPFS network."),
     "remote": _flag(_JOINED, "metadata/ipfs-kit.remote", "Remotes that keep a copy."),
     "no_remote": _flag(_switch("none"), "metadata/ipfs-kit.remote", "Keep no copy on the default remote."),
+    "spread": _flag(_switch("spread"), "metadata/ipfs-kit.layout", "Cut the content into parts, and replicate each."),
+    "erasure": _flag(_TEXT, "metadata/ipfs-kit.layout", 'Keep data and parity shards, such as "4+2".'),
 }
 _QUOTA = {
     "max_pins": _flag(_INTEGER, "quota/pins", "Maximum number of claims."),

@@ -36,6 +36,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         bytes: str | None = None,
@@ -78,6 +80,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param bytes: The bytes of a file, in its place. Encoded in base64.
@@ -129,6 +133,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         constraint: Mapping[str, Any] | None = None,
@@ -153,6 +159,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param constraint: Placement constraint, as a JSON object encoded in a string. Default: any member. Keys:
@@ -800,6 +808,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         constraint: Mapping[str, Any] | None = None,
@@ -827,6 +837,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param constraint: Placement constraint, as a JSON object encoded in a string. Default: any member. Keys:
@@ -1435,6 +1447,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         chunker: str | None = None,
@@ -1473,6 +1487,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param chunker: The chunker: ``size-BYTES``, ``rabin``, ``rabin-AVG``, ``rabin-MIN-AVG-MAX`` or ``buzhash``.
@@ -1521,6 +1537,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         chunker: str | None = None,
@@ -1556,6 +1574,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param chunker: The chunker: ``size-BYTES``, ``rabin``, ``rabin-AVG``, ``rabin-MIN-AVG-MAX`` or ``buzhash``.
@@ -1602,6 +1622,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         chunker: str | None = None,
@@ -1640,6 +1662,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param chunker: The chunker: ``size-BYTES``, ``rabin``, ``rabin-AVG``, ``rabin-MIN-AVG-MAX`` or ``buzhash``.
@@ -1689,6 +1713,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         chunker: str | None = None,
@@ -1727,6 +1753,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param chunker: The chunker: ``size-BYTES``, ``rabin``, ``rabin-AVG``, ``rabin-MIN-AVG-MAX`` or ``buzhash``.
@@ -1775,12 +1803,15 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         constraint: Mapping[str, Any] | None = None,
         direct: bool = False,
         expires_in_ms: int | None = None,
         expires_ms: int | None = None,
         kind: Literal["unknown", "file", "directory", "symlink"] = "unknown",
+        layouts: Any = None,
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
@@ -1790,6 +1821,7 @@ class Operations:
         replicas_min: int | None = None,
         size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
+        split: Any = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -1803,6 +1835,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param constraint: A placement constraint: replicas count on members in one of the zones and on the named
             members. Empty means any member. Keys: ``nodes``, ``zones``.
@@ -1829,6 +1863,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         chunker: str | None = None,
@@ -1864,6 +1900,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param chunker: The chunker: ``size-BYTES``, ``rabin``, ``rabin-AVG``, ``rabin-MIN-AVG-MAX`` or ``buzhash``.
@@ -1945,12 +1983,15 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         constraint: Mapping[str, Any] | None = None,
         direct: bool = False,
         expires_in_ms: int | None = None,
         expires_ms: int | None = None,
         kind: Literal["unknown", "file", "directory", "symlink"] = "unknown",
+        layouts: Any = None,
         origin: int | None = None,
         private: bool | None = None,
         remotes: Sequence[Any] | None = None,
@@ -1958,6 +1999,7 @@ class Operations:
         replicas_min: int | None = None,
         size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
+        split: Any = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID, or a local file or folder, on members.
@@ -1973,6 +2015,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param constraint: A placement constraint: replicas count on members in one of the zones and on the named
             members. Empty means any member. Keys: ``nodes``, ``zones``.
@@ -2170,12 +2214,15 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         constraint: Mapping[str, Any] | None = None,
         direct: bool = False,
         expires_in_ms: int | None = None,
         expires_ms: int | None = None,
         kind: Literal["unknown", "file", "directory", "symlink"] = "unknown",
+        layouts: Any = None,
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
@@ -2185,6 +2232,7 @@ class Operations:
         replicas_min: int | None = None,
         size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
+        split: Any = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -2198,6 +2246,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param constraint: A placement constraint: replicas count on members in one of the zones and on the named
             members. Empty means any member. Keys: ``nodes``, ``zones``.
@@ -2265,6 +2315,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         chunker: str | None = None,
@@ -2303,6 +2355,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param chunker: The chunker: ``size-BYTES``, ``rabin``, ``rabin-AVG``, ``rabin-MIN-AVG-MAX`` or ``buzhash``.
@@ -2430,6 +2484,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         ack: Literal["replicated", "local"] = "replicated",
         constraint: Mapping[str, Any] | None = None,
@@ -2454,6 +2510,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param ack: When the request is acknowledged.
         :param constraint: Placement constraint, as a JSON object encoded in a string. Default: any member. Keys:
@@ -2796,12 +2854,15 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         constraint: Mapping[str, Any] | None = None,
         direct: bool = False,
         expires_in_ms: int | None = None,
         expires_ms: int | None = None,
         kind: Literal["unknown", "file", "directory", "symlink"] = "unknown",
+        layouts: Any = None,
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
@@ -2811,6 +2872,7 @@ class Operations:
         replicas_min: int | None = None,
         size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
+        split: Any = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Pin a CID in the cluster, or locally on a standalone node.
@@ -2827,6 +2889,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param constraint: A placement constraint: replicas count on members in one of the zones and on the named
             members. Empty means any member. Keys: ``nodes``, ``zones``.
@@ -2837,9 +2901,9 @@ class Operations:
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -2861,9 +2925,9 @@ class Operations:
         :param cid: The root CID of the DAG.
         :param remote: Default: the pin's remote, the default remote, or the only one.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -2901,6 +2965,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         every: str | float | timedelta | None = None,
         constraint: Mapping[str, Any] | None = None,
         every_ms: int | None = None,
@@ -2924,6 +2990,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param every: How often to resolve the name.
         :param constraint: Where the replicas have to be. Keys: ``nodes``, ``zones``.
         :param every_ms: Time between resolutions, in milliseconds: 10 seconds to 365 days, and 5 minutes by
@@ -2934,9 +3002,9 @@ class Operations:
         :param replicas_max: Target number of replicas; the cluster's default if omitted.
         :param replicas_min: Minimum number of replicas; the cluster's default if omitted.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3027,9 +3095,9 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3040,9 +3108,9 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3084,6 +3152,8 @@ class Operations:
         public: bool | None = None,
         remote: str | Sequence[str] | None = None,
         no_remote: bool | None = None,
+        spread: bool | None = None,
+        erasure: str | None = None,
         expire: str | float | timedelta | None = None,
         constraint: Mapping[str, Any] | None = None,
         expires_in_ms: int | None = None,
@@ -3109,6 +3179,8 @@ class Operations:
         :param public: Announce the pin to the IPFS network.
         :param remote: Remotes that keep a copy.
         :param no_remote: Keep no copy on the default remote.
+        :param spread: Cut the content into parts, and replicate each.
+        :param erasure: Keep data and parity shards, such as "4+2".
         :param expire: Time until it expires, such as "30d".
         :param constraint: The new placement constraint; an empty one allows any member. Keys: ``nodes``, ``zones``.
         :param expires_in_ms: Milliseconds from now until it expires.
@@ -3119,9 +3191,9 @@ class Operations:
         :param replicas_min: Minimum number of replicas.
         :param unset: Metadata keys to remove.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3132,9 +3204,9 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3177,9 +3249,9 @@ class Operations:
         :param source: Which claim is meant if several sources use the name.
         :param unpin: Remove the claim on ``from`` once ``to`` has its minimum number of replicas.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
@@ -3203,9 +3275,9 @@ class Operations:
         :param status: Its last seen status; if omitted, the call returns immediately.
         :param within_ms: How long to wait for a change, in milliseconds; at most ``PinWaitRequest::WITHIN_MAX_MS``.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``private``, ``remotes``, ``replicas``,
-            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
-            ``still_public``, ``unavailable``.
+            ``dropped``, ``expires_ms``, ``kind``, ``layouts``, ``metadata``, ``name``, ``private``, ``remotes``,
+            ``replicas``, ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``,
+            ``split``, ``status``, ``still_public``, ``unavailable``.
         """
 
     @forwarded
