@@ -355,7 +355,34 @@ def loss_of_a_part_of_the_files(site: Site) -> None:
     assert names(master) == []
 
 
+def loss_of_the_cluster_with_an_erasure_coded_pin(site: Site) -> None:
+    def add_workers(master: Member, prefix: str) -> list[Member]:
+        workers = [
+            site.node(it, "--zone", it, *master.join_options("worker")) for it in (f"{prefix}{n}" for n in "123")
+        ]
+        site.join(*workers)
+        return workers
+
+    def wait_for_shards() -> None:
+        eventually("the shards are stored", lambda: [it["tolerates"] for it in master.pin(cid)["layouts"]] == [1], 300)
+
+    master, tree = site.single_master(), site.directory({f"file-{number}": 300 * KIB for number in range(10)})
+    add_workers(master, "old")
+    cid = master.add(tree, "--erasure", "2+1", "--remote", REMOTE)
+    master.wait_until_stored(cid)
+    master.run("remote", "backup", REMOTE)
+    master = site.restore()
+    site.assert_content(master, cid, tree)
+    workers = add_workers(master, "new")
+    wait_for_shards()
+    workers[0].kill()
+    master.run("store", "gc")
+    with site.reading_replicas():
+        site.assert_content(master, cid, tree)
+
+
 CASES = [
+    loss_of_the_cluster_with_an_erasure_coded_pin,
     loss_of_a_shared_pack_on_a_standalone_node,
     loss_of_a_pack_before_content_is_added_again,
     loss_of_a_shared_pack_to_cold_storage,
