@@ -120,6 +120,12 @@ def lost_shards_are_rebuilt(network):
     assert digest_of_output(cluster.master, "cat", cid) == digest
 
 
+def an_add_that_does_not_fit_fails_and_leaves_nothing(network):
+    cluster = Cluster(network, 3, 32 * MIB)
+    assert "out of space" in cluster.master.error("add", network.file(100 * MIB), "--erasure", "2+1")
+    assert_stored(cluster, 0, 0)
+
+
 def too_few_domains_are_refused(network):
     cluster = Cluster(network, 3, 64 * MIB)
     error = cluster.master.error("add", network.file(MIB), *ERASURE)
@@ -133,6 +139,7 @@ CASES = [
     a_fetch_from_kubo_streams_through_a_small_node,
     a_pin_is_converted_and_converted_back,
     lost_shards_are_rebuilt,
+    an_add_that_does_not_fit_fails_and_leaves_nothing,
     too_few_domains_are_refused,
 ]
 

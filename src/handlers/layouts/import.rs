@@ -20,7 +20,7 @@ use crate::{Caller, Context, failure};
 /// Batches of about 1 MiB between the importer and the writer.
 const BATCHES_MAX: usize = 16;
 /// Limits `storage.gc_grace` for the parts of an interrupted import, which no quota counts.
-const TTL_MS: (u64, u64) = (60_000, 3_600_000);
+const TTL_MS: (u64, u64) = (60_000, 600_000);
 
 /// The code with which this node builds the layout of an add. A leecher is not trusted to, and stores the content until a
 /// worker has.

@@ -37,7 +37,9 @@ const FIRST_PART_BYTES: u64 = 16 << 20;
 const GROUPS_AT_ONCE: usize = 3;
 /// After this long a group is placed again, which fails if no member is left for one of its parts.
 const PLACE_EVERY: Duration = Duration::from_secs(30);
-/// How long failures are retried: elections, holders that fail, and a store that is full of replicated groups.
+/// How long a part is offered again after every holder has failed. They may be collecting garbage.
+const FAIL_AFTER: Duration = Duration::from_secs(20);
+/// How long other failures are retried: elections, and a store that is full of replicated groups.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -236,10 +238,11 @@ impl Writer<'_> {
         loop {
             match self.place_and_wait(&group.parts).await {
                 Ok(true) => break,
-                Ok(false) => failing_since = None,
+                Ok(false) => {}
                 Err(error)
                     if error.code == Code::Replication
-                        && failing_since.get_or_insert_with(Instant::now).elapsed() < PATIENCE => {}
+                        && failing_since.get_or_insert_with(Instant::now).elapsed()
+                            < FAIL_AFTER => {}
                 Err(error) => return Err(error),
             }
             tokio::time::sleep(PAUSE).await;
