@@ -50,7 +50,7 @@ def measure(options: argparse.Namespace, mib: int, *how: str) -> dict[str, float
         cluster.wait_for_layout(cid, "4+2", 2)
         lost_bytes, before = cluster.stored_bytes(nodes=cluster.workers[-1:]), loopback_bytes()
         cluster.workers[-1].kill()
-        master.run("cluster", "config", "set", "members.repair_grace=1s")
+        master.run("cluster", "config", "set", "members.repair_grace", "1s")
         cluster.wait_for_layout(cid, "4+2", 1)
         wait_for("the repair", lambda: cluster.layouts(cid) == [("4+2", 2)], STEP_SECONDS_MAX, 0.5)
         figures["repair"] = (loopback_bytes() - before) / lost_bytes
