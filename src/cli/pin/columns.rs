@@ -58,7 +58,8 @@ pub(crate) fn layouts_text(listed: &[LayoutInfo]) -> String {
             (LayoutState::Complete, Some(1)) => "tolerates 1 more failure".to_owned(),
             (LayoutState::Complete, Some(count)) => format!("tolerates {count} more failures"),
         };
-        format!("{}: {} parts, {}, {state}", it.code, it.parts, display_size(it.bytes))
+        let replaced = if it.replaced { " (being replaced)" } else { "" };
+        format!("{}{replaced}: {} parts, {}, {state}", it.code, it.parts, display_size(it.bytes))
     });
     if listed.is_empty() { "-".to_owned() } else { each.collect::<Vec<_>>().join("; ") }
 }

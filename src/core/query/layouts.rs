@@ -1,5 +1,6 @@
 //! The one status of a pin that is kept in parts.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use super::{Risk, replica_risk, replica_status};
@@ -112,7 +113,10 @@ pub(super) fn pin_health(
 }
 
 pub(super) fn infos(state: &ClusterState, away: &BTreeSet<NodeId>, root: &Cid) -> Vec<LayoutInfo> {
+    let wanted = LazyCell::new(|| state.schemes_of(root));
     let info = |(id, layout): (LayoutId, &Layout)| LayoutInfo {
+        replaced: !wanted.contains(&layout.scheme)
+            || state.layouts().target(root, &layout.scheme).is_none_or(|it| it.0 != id),
         code: layout.scheme.code,
         state: match layout.phase {
             Phase::Complete(_) => LayoutState::Complete,
@@ -125,5 +129,8 @@ pub(super) fn infos(state: &ClusterState, away: &BTreeSet<NodeId>, root: &Cid) -
         tolerates: layout.is_complete().then(|| state.tolerance(layout, away)).flatten(),
         error: if let Phase::Building(error) = &layout.phase { error.clone() } else { None },
     };
-    state.layouts().of(root).take(crate::limits::CLAIMS_SHOWN_MAX).map(info).collect()
+    let mut infos =
+        Vec::from_iter(state.layouts().of(root).take(crate::limits::CLAIMS_SHOWN_MAX).map(info));
+    infos.sort_by_key(|it| it.replaced);
+    infos
 }

@@ -39,7 +39,7 @@ impl ClusterState {
             && !self.pins.contains_key(&spec.cid)
             && !marks::is_archived(&spec.metadata)
             && !direct::is_direct(&spec.metadata)
-            && !(self.level().has(Feature::Layouts) && Code::of(&spec.metadata).is_some())
+            && Code::of(&spec.metadata).is_none_or(|_| !self.level().has(Feature::Layouts))
     }
 
     pub(super) fn apply_pushed(&mut self, pushed: &Pushed, out: &mut Vec<Change>) -> Executed {

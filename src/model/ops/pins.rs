@@ -107,6 +107,8 @@ pub struct LayoutInfo {
     pub tolerates: Option<u16>,
     /// Why it has failed.
     pub error: Option<String>,
+    /// Whether no claim wants it, and it is kept only until what replaces it is complete.
+    pub replaced: bool,
 }
 
 /// How far a layout is built.

@@ -26,9 +26,9 @@ function replicaCount(it, live) {
   return code && !isArchived(it) ? code : [live, muted(` of ${wanted(it)}`)];
 }
 
-function layoutText({ code, parts, bytes: size, state, tolerates, error }) {
+function layoutText({ code, parts, bytes: size, state, tolerates, error, replaced }) {
   const safety = tolerates == null ? "too many holders are down" : `tolerates ${tolerates} more ${tolerates === 1 ? "failure" : "failures"}`;
-  return `${code}: ${count(parts)} parts, ${bytes(size)}, ${{ building: "being built", failed: `failed: ${error}` }[state] ?? safety}`;
+  return `${code}${replaced ? " (being replaced)" : ""}: ${count(parts)} parts, ${bytes(size)}, ${{ building: "being built", failed: `failed: ${error}` }[state] ?? safety}`;
 }
 
 function pinStatus(pin) {

@@ -8,16 +8,27 @@ use crate::invariant;
 use crate::layout::{Check, LAYOUT_KEY};
 use crate::level::Level;
 use crate::member::{Liveness, MemberSpec, Role};
+use crate::pin::ReplicaReport;
 use crate::remote::evidence::CHECK_TTL_MS;
 use crate::setting::Setting;
 
-const ROOT: u64 = 1;
 /// The lists of a group, and their holders.
 const SHARDS: [(u64, u64); 3] = [(11, 2), (12, 3), (13, 4)];
 
+/// A raw block would be whole without its parts.
+fn root() -> Cid {
+    Cid::from_bytes(&[&[1, 0x70], &cid(1).as_bytes()[2..]].concat()).unwrap()
+}
+
+fn report_root(world: &mut World) {
+    let (node, state) = (NodeId(2), ReplicaState::Pinned);
+    let granted = world.state.pins()[&root()].read().replicas[&node].granted;
+    world.run(Op::Report { node, items: vec![ReplicaReport { cid: root(), granted, state }] });
+}
+
 fn claim(world: &mut World, name: &str, code: Option<&str>) {
     let metadata = code.iter().map(|code| (LAYOUT_KEY.to_owned(), (*code).to_owned())).collect();
-    let spec = PinSpec { name: name.to_owned(), metadata, ..pin_spec(ROOT, 1, 1) };
+    let spec = PinSpec { name: name.to_owned(), metadata, cid: root(), ..pin_spec(1, 1, 1) };
     let claim = PlacedClaim {
         placed: Placed { spec, holders: vec![NodeId(2)] },
         constraint: Constraint::default(),
@@ -50,7 +61,7 @@ fn completion(id: LayoutId) -> LayoutOp {
         content_bytes_max: 20,
         kind: ContentKind::File,
     };
-    LayoutOp::Complete(id, LayoutContent { root: cid(ROOT), size, groups: 1 })
+    LayoutOp::Complete(id, LayoutContent { root: root(), size, groups: 1 })
 }
 
 fn check(world: &World) -> Check {
@@ -58,11 +69,11 @@ fn check(world: &World) -> Check {
 }
 
 fn releases(world: &mut World, check: Check) -> bool {
-    is_accepted(world, LayoutOp::Release(cid(ROOT), check))
+    is_accepted(world, LayoutOp::Release(root(), check))
 }
 
 fn is_split(world: &World) -> bool {
-    layout::is_split(&world.state.pins()[&cid(ROOT)].read().spec.metadata)
+    layout::is_split(&world.state.pins()[&root()].read().spec.metadata)
 }
 
 /// A replicated pin whose claim asks for 2+1, with the data shards stored and the parity assigned.
@@ -73,9 +84,9 @@ fn converting() -> (World, LayoutId) {
     }
     world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
     claim(&mut world, "a", None);
-    world.report(ROOT, 2, ReplicaState::Pinned);
+    report_root(&mut world);
     claim(&mut world, "a", Some("2+1"));
-    let id = world.state.layouts().of(&cid(ROOT)).next().unwrap().0;
+    let id = world.state.layouts().of(&root()).next().unwrap().0;
     assert!(is_accepted(&mut world, group(id, 64)));
     for (list, holder) in &SHARDS[..2] {
         world.report(*list, *holder, ReplicaState::Pinned);
@@ -122,12 +133,12 @@ fn a_layout_stays_until_the_replicas_are_whole_again_and_then_leaves_nothing() {
     let fresh = check(&world);
     assert!(!is_split(&world) && !releases(&mut world, fresh) && world.state.layout(id).is_ok());
 
-    world.report(ROOT, 2, ReplicaState::Pinned);
+    report_root(&mut world);
     let fresh = check(&world);
     assert!(releases(&mut world, fresh));
     world.run_at(1_000, Op::Expire);
     assert!(world.state.layouts().is_empty());
-    assert_eq!(Vec::from_iter(world.state.pins().keys()), [cid(ROOT)]);
+    assert_eq!(Vec::from_iter(world.state.pins().keys()), [root()]);
 }
 
 #[test]
