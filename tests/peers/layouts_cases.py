@@ -56,7 +56,7 @@ def every_pair_of_workers_stops(network):
         error = master.error("cat", large)
         assert "E_UNAVAILABLE" in error and "too many holders" in error, error
         cluster.wait_for_layout(large, "4+2", None)
-        wait_for("health is critical", lambda: b'"critical"' in master.execute("--output", "json", "health").stdout)
+        wait_for("health is critical", lambda: master.call("cluster.overview")["health"]["level"] == "critical")
     assert digest_of_output(master, "cat", large) == expected["cat", large]
 
 
