@@ -150,6 +150,9 @@ def check_health(cluster: Cluster, needed: dict[bytes, str]) -> None:
     has_parity = any(it["code"] != "spread" for pin in cluster.pins().values() for it in pin.get("layouts", []))
 
     def attempt() -> None:
+        # A cached block would pass for a decoded one.
+        for node in (it for it in cluster.members if has_parity and it.is_running()):
+            node.api.call("cache.evict", all=True)
         present = stored_digests(cluster.members) | packed_digests(cluster)
         if missing := next((it for cid, it in needed.items() if cid[-32:] not in present and not is_decoded(cid)), ""):
             health = cluster.api.call("cluster.overview")["health"]
