@@ -31,7 +31,7 @@ use crate::shared::SharedState;
 pub use changes::Changes;
 pub use files_root::FilesRoot;
 use records::{Entry, Table};
-pub use records::{Label, NEVER};
+pub use records::{Label, NEVER, PARTS};
 pub use retained::{SavedAssignments, is_in_view};
 
 const DIR: &str = "holdings";

@@ -3,6 +3,7 @@
 mod claims;
 mod former;
 mod local_pins;
+mod parts;
 mod pins;
 mod request;
 mod rules;

@@ -7,17 +7,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::holdings::{FilesRoot, Label, NEVER};
+use ipfs_kit_actors::content::holdings::{Label, NEVER};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
-use ipfs_kit_core::claim::{Claim, Owner, Source, UserId, joining};
+use ipfs_kit_core::claim::{Claim, Owner, Source, joining};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::level::Feature;
-use ipfs_kit_core::member::{Member, Role};
+use ipfs_kit_core::member::Member;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::private;
@@ -38,7 +38,8 @@ use crate::claims::add_pins;
 use crate::former::{
     MOVED_AT_ONCE, claims_after, cluster_time_ms, expire, label_of, offer_key, release,
 };
-use crate::request::request_of;
+use crate::parts::FormerParts;
+use crate::request::{caller_of, recovered_user, request_of};
 use crate::rules::Rules;
 use crate::users::bring_users;
 
@@ -61,17 +62,20 @@ impl Service for Joining {
 async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
     let (mut told, mut status, mut rules) =
         (Vec::new(), runner.register("offer"), Rules::default());
+    let mut parts = FormerParts::new();
     let (position, mut refusals) = (|| cluster.view.read(|it| (it.index(), it.hash())), 0);
     loop {
-        let (index, hash) = position();
-        let refused = bring_once(service, cluster, &mut rules).await.unwrap_or_else(|it| vec![it]);
+        let ((index, hash), begun) = (position(), Instant::now());
+        let refused = bring_once(service, cluster, &mut rules, &mut parts)
+            .await
+            .unwrap_or_else(|it| vec![it]);
         status.record(refused.is_empty());
         if refused.is_empty() {
             let ctx = &service.ctx;
             if !ctx.holdings.has_to_offer() && ctx.former_state(has_to_offer) != Some(true) {
                 return retire_former_state(ctx).await;
             }
-            tokio::time::sleep(FORMER_POLL).await;
+            tokio::time::sleep(FORMER_POLL.max(begun.elapsed()).min(AGAIN_AFTER)).await;
             continue;
         }
         for Failure { code, message: reason, .. } in
@@ -106,27 +110,28 @@ async fn bring_once(
     service: &Joining,
     cluster: &Cluster,
     rules: &mut Rules,
+    parts: &mut FormerParts,
 ) -> Result<Vec<Failure>, Failure> {
     let (ctx, mut after) = (&*service.ctx, None);
     let _handover = ctx.handover_lock.lock().await;
     let defaults = offer_defaults(ctx).await.err();
     let (users, mut refused) = (bring_users(ctx, cluster).await.err(), None);
     loop {
-        let own = ctx
+        let mut own = ctx
             .holdings
             .own(after, String::new(), MOVED_AT_ONCE)
             .await
             .map_err(|reason| failure(Code::Busy, reason))?;
         let Some((last, _)) = own.last() else { break };
         after = Some(last.clone());
+        refused = parts.offer(ctx, &mut own).await.err().or(refused);
         let mut by_user = BTreeMap::<_, BTreeMap<_, _>>::new();
         for (cid, label) in own {
             by_user.entry(recovered_user(ctx, &cid, &label)?).or_default().insert(cid, label);
         }
         let mut answers = Vec::new();
         for (user, own) in by_user {
-            let caller = user.map_or_else(|| ctx.local_caller(), |_| ctx.caller_for(user));
-            answers.extend(offer(ctx, cluster, own, &BTreeMap::new(), caller).await?);
+            answers.extend(offer(ctx, cluster, own, &BTreeMap::new(), caller_of(ctx, user)).await?);
         }
         for (cid, taken) in answers {
             match taken {
@@ -150,25 +155,6 @@ async fn bring_once(
         .into_iter()
         .flatten()
         .collect())
-}
-
-/// The user whose files or private content a recovered root held. One who was added since the restore may have the
-/// same number by chance.
-fn recovered_user(ctx: &Context, root: &Cid, label: &Label) -> Result<Option<UserId>, Failure> {
-    let user = FilesRoot::user_in(&label.metadata);
-    if label.source() != Source::Recovered || user.is_none() && !root.is_private() {
-        return Ok(None);
-    }
-    let (index, epoch) = ctx.view().read(|view| (view.index(), view.epoch()));
-    let role = ctx.standing(ctx.local_caller())?.1;
-    if index == 0 {
-        return Err(failure(Code::NotReady, "the cluster's users are not known here yet".into()));
-    }
-    let user = ctx.known_accounts(|accounts| match root.audience() {
-        Some(audience) => accounts.user_with(audience),
-        None => accounts.user(user?),
-    });
-    Ok(user.filter(|it| it.created_ms < epoch && role != Role::Leecher).map(|it| it.id))
 }
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.

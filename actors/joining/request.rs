@@ -1,16 +1,45 @@
 //! The claim that an own pin becomes.
 
-use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::holdings::{FilesRoot, Label};
 use ipfs_kit_actors::node::Cluster;
-use ipfs_kit_core::claim::Source;
+use ipfs_kit_core::claim::{Source, UserId};
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
-use ipfs_kit_core::member::Liveness;
+use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::ops::{PathRequest, PinAddRequest};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::remote::{marks, rows};
-use ipfs_kit_handlers::Context;
 use ipfs_kit_handlers::content::content_stat;
+use ipfs_kit_handlers::{Caller, Context, failure};
+
+/// The user whose files or private content a recovered root held. One who was added since the restore may have the
+/// same number by chance.
+pub(crate) fn recovered_user(
+    ctx: &Context,
+    root: &Cid,
+    label: &Label,
+) -> Result<Option<UserId>, Failure> {
+    let user = FilesRoot::user_in(&label.metadata);
+    if label.source() != Source::Recovered || user.is_none() && !root.is_private() {
+        return Ok(None);
+    }
+    let (index, epoch) = ctx.view().read(|view| (view.index(), view.epoch()));
+    let role = ctx.standing(ctx.local_caller())?.1;
+    if index == 0 {
+        return Err(failure(Code::NotReady, "the cluster's users are not known here yet".into()));
+    }
+    let user = ctx.known_accounts(|accounts| match root.audience() {
+        Some(audience) => accounts.user_with(audience),
+        None => accounts.user(user?),
+    });
+    Ok(user.filter(|it| it.created_ms < epoch && role != Role::Leecher).map(|it| it.id))
+}
+
+pub(crate) fn caller_of(ctx: &Context, user: Option<UserId>) -> Caller {
+    user.map_or_else(|| ctx.local_caller(), |_| ctx.caller_for(user))
+}
 
 pub(crate) async fn request_of(
     ctx: &Context,

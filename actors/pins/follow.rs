@@ -544,7 +544,11 @@ impl Handler<Stored> for FollowActor {
                 if push.is_files {
                     self.defers_until_ms = self.now_ms() + NEXT_WRITE_MS;
                 }
-                self.expiries.set(&push.root, push.is_files.then_some(None), push.expires_ms);
+                self.expiries.set(
+                    &push.root,
+                    (push.is_files.then_some(None), None),
+                    push.expires_ms,
+                );
                 self.whole.insert(push.root.clone(), whole);
                 self.receipts.insert(push.root.clone(), receipt);
                 inputs.push(Input::Pushed { cid: push.root, after: push.after });

@@ -127,6 +127,10 @@ pub(crate) fn union(cid: &Cid, claims: &[Claim], known: &PinSpec) -> PinSpec {
     if !claims.iter().all(Claim::is_direct) {
         metadata.remove(direct::DIRECT_KEY);
     }
+    let of_layouts = claims.iter().filter(|claim| claim.owner == Owner::Parts);
+    if let Some(index) = of_layouts.filter_map(|claim| layout::part_index(&claim.metadata)).max() {
+        metadata.insert(layout::PART_KEY.to_owned(), index.to_string());
+    }
     // A pin that is being archived stays split, so that its holders fetch nothing meanwhile.
     if layout::is_split(&known.metadata)
         && !claims.iter().any(Claim::wants_whole)

@@ -56,6 +56,10 @@ pub enum LayoutOp {
     Retry(LayoutId),
     /// Ends the replicas and layouts of a root that its claims no longer need.
     Release(Cid, Check),
+    /// Completes a layout that has the groups of a manifest, whatever is left of their parts.
+    Recover(LayoutId, LayoutContent),
+    /// Assigns parts that lack replicas to a member that has them from before a restore.
+    Hold(NodeId, Vec<Cid>),
 }
 
 impl LayoutOp {
@@ -68,6 +72,8 @@ impl LayoutOp {
             Self::Fail(id, _) => format!("layout {} has failed", id.0),
             Self::Retry(id) => format!("build layout {} again", id.0),
             Self::Release(root, _) => format!("release the former layout of {root}"),
+            Self::Recover(_, content) => format!("recover a layout of {}", content.root),
+            Self::Hold(node, lists) => format!("{node} has {} parts", lists.len()),
         }
     }
 }
@@ -161,7 +167,7 @@ impl Layouts {
     }
 
     /// Including complete imports that no claim has wanted yet.
-    pub(crate) fn with_root(&self, root: &Cid) -> impl Iterator<Item = (LayoutId, &Layout)> {
+    pub fn with_root(&self, root: &Cid) -> impl Iterator<Item = (LayoutId, &Layout)> {
         let range = (root.clone(), LayoutId(0))..=(root.clone(), LayoutId(u64::MAX));
         self.by_root.range(range).filter_map(|(_, id)| Some((*id, self.get(*id)?)))
     }

@@ -108,8 +108,8 @@ fn check_layout(
     }
     let scheme = Scheme::new(code, (spec.replicas_min, spec.replicas_max), constraint.clone());
     // The other options of a pin can be changed while some of its holders are lost.
-    match state.layouts().target(&spec.cid, &scheme).is_some() || marks::is_archived(&spec.metadata)
-    {
+    let exists = state.layouts().with_root(&spec.cid).any(|(_, it)| it.scheme == scheme);
+    match exists || marks::is_archived(&spec.metadata) {
         true => Ok(()),
         false => check_scheme(state, &scheme).map_err(shortage_failure),
     }

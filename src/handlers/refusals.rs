@@ -16,7 +16,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
-use ipfs_kit_core::layout::{self, LAYOUT_KEY, SPLIT_KEY};
+use ipfs_kit_core::layout::{self, LAYOUT_KEY, PART_KEY, SPLIT_KEY};
 use ipfs_kit_core::pin::{direct, network};
 use ipfs_kit_store::blocks::{LeaseError, PutError};
 use ipfs_kit_supervision::AskError;
@@ -33,9 +33,10 @@ pub(crate) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), 
         let message = format!("the metadata key {} is reserved", direct::DIRECT_KEY);
         return Err(failure(Code::Usage, message).hint("use the direct option of `pin.add`"));
     }
-    if layout::is_split(metadata) {
-        return Err(failure(Code::Usage, format!("the metadata key {SPLIT_KEY} is reserved"))
-            .hint("omit it"));
+    if let Some(key) = [SPLIT_KEY, PART_KEY].into_iter().find(|key| metadata.contains_key(*key)) {
+        return Err(
+            failure(Code::Usage, format!("the metadata key {key} is reserved")).hint("omit it")
+        );
     }
     if let Some(Err(error)) = metadata.get(LAYOUT_KEY).map(|value| value.parse::<layout::Code>()) {
         return Err(failure(Code::Usage, format!("the metadata {LAYOUT_KEY} is invalid: {error}"))

@@ -17,6 +17,9 @@ pub const LAYOUT_KEY: &str = "ipfs-kit.layout";
 /// The key of a pin whose replicas keep only the root block, because layouts keep the content. No claim has it.
 pub const SPLIT_KEY: &str = "ipfs-kit.split";
 
+/// The key of a part: the log index of the latest claim that a layout has made on it. Only the state sets it.
+pub const PART_KEY: &str = "ipfs-kit.part";
+
 type Metadata = BTreeMap<String, String>;
 
 /// The number of data and parity shards in a group of parts.
@@ -125,6 +128,11 @@ impl JsonSchema for Code {
 /// Whether a pin with this metadata has [`SPLIT_KEY`].
 pub fn is_split(metadata: &Metadata) -> bool {
     metadata.contains_key(SPLIT_KEY)
+}
+
+/// The value of [`PART_KEY`].
+pub fn part_index(metadata: &Metadata) -> Option<u64> {
+    metadata.get(PART_KEY)?.parse().ok()
 }
 
 /// Adds or removes [`SPLIT_KEY`].

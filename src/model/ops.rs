@@ -113,8 +113,9 @@ pub use keys::{
     KeyRenamed, KeyRequest,
 };
 pub use layouts::{
-    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutContent, LayoutPlan, LayoutStep,
-    LayoutStepRequest, LayoutStepped, PartHolders, PartLocateRequest, PartLocations, PartPlace,
+    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutContent, LayoutManifest, LayoutPlan,
+    LayoutRecoverRequest, LayoutStep, LayoutStepRequest, LayoutStepped, OfferedPart, PartHolders,
+    PartLocateRequest, PartLocations, PartOfferRequest, PartPlace, PartsOffered,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{

@@ -89,7 +89,7 @@ unary! {
         ContentLs ContentStat DagStat DenyAdd DenyImport DenyLocalLs DenyLocalRm DenyLs DenyRm DenyStage
         Health Id IndexDescribe IndexFind IndexFlush
         IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify
-        LayoutBegin LayoutUpdate LeaderShow
+        LayoutBegin LayoutOffer LayoutRecover LayoutUpdate LeaderShow
         LeaderTransfer NodeClock NodeDisks NodeCordon NodeDrain NodeForecast NodeJoin NodeKnown NodeLeave NodeLs
         NodeMoving NodeProbe NodeReach NodeReceipt NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon
         NodeHost NodeRetire PinAdd PinAdopt

@@ -23,6 +23,9 @@ impl Group {
         let parts = lists.iter().map(Part::read).collect::<Result<Vec<_>, _>>()?;
         let first = parts.first().filter(|it| it.code.shards() == parts.len());
         let &Part { code, audience, .. } = first.ok_or(Error::NotAGroup)?;
+        if parts[0].is_manifest() {
+            return Ok(Self { code, parts: parts.into(), by_hash: Arc::default() });
+        }
         let (data, parity) = parts.split_at(code.data());
         let (id, len) = (id(code, data), shard_len(data));
         let belongs = |(shard, it): (u8, &Part)| {

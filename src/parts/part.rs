@@ -13,6 +13,10 @@ use crate::{Code, Error};
 /// With the longest digests, the list of so many blocks has 1.8 MB, and still fits in a block.
 pub(crate) const BLOCKS_MAX: usize = 12_288;
 
+/// The `group` of a manifest. No content has this hash, so a user cannot pass any off as one.
+const MANIFEST: [u8; 32] = [0; 32];
+const MANIFEST_BLOCK_BYTES: usize = 256 << 10;
+
 /// A block of a part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Entry {
@@ -47,6 +51,28 @@ impl Part {
         // This rejects unknown fields and versions, and links that are not raw.
         part.filter(|part| part.list().is_ok_and(|written| written == *list))
             .ok_or_else(|| Error::NotAList(Box::new(list.cid)))
+    }
+
+    /// The part that consists of a layout's manifest, and its blocks.
+    pub fn manifest(audience: Option<Audience>, bytes: &[u8]) -> (Self, Vec<Block>) {
+        let mut part = Self {
+            code: Code::NONE,
+            group: MANIFEST.into(),
+            shard: 0,
+            audience,
+            entries: Vec::new(),
+        };
+        let block = |chunk: &[u8]| {
+            let Block { cid, data } = Block::raw(chunk.to_vec().into());
+            part.push(&cid, data.len());
+            Block { cid: private::key(audience, &cid), data }
+        };
+        let blocks = bytes.chunks(MANIFEST_BLOCK_BYTES).map(block).collect();
+        (part, blocks)
+    }
+
+    pub fn is_manifest(&self) -> bool {
+        self.code == Code::NONE && self.group == MANIFEST
     }
 
     pub fn list(&self) -> Result<Block, Error> {

@@ -120,6 +120,35 @@ def lost_shards_are_rebuilt(network):
     assert digest_of_output(cluster.master, "cat", cid) == digest
 
 
+def a_backup_that_lacks_a_pin_is_restored(network):
+    (cluster, file, _), backup = small_cluster(network, 6), network.path()
+    os.truncate(file, file.stat().st_size // 2)
+    first = cluster.master.add(file, *ERASURE)
+    cluster.master.run("cluster", "backup", backup)
+    with file.open("ab") as longer:
+        longer.write(os.urandom(8 * MIB))
+    other = network.file(4 * MIB)
+    second = cluster.master.add(file, *ERASURE)
+    spread = cluster.master.add(other, "--spread", "--replicas", 2, "--private")
+    expected = {cid: digest_of_output(cluster.master, "cat", cid) for cid in (second, spread)}
+    cluster.stored_bytes()
+
+    lost = cluster.workers.pop()
+    lost.kill()
+    cluster.restore(backup)
+    cluster.wait_for_layout(second, "4+2", 1)
+    cluster.wait_for_layout(spread, "spread", 1)
+    assert sorted(pin["cid"] for pin in cluster.master.json("pin", "ls")) == sorted([first, *expected])
+    cluster.master.run("pin", "rm", first)
+    cluster.add_worker()
+    cluster.wait_for_layout(second, "4+2", 2)
+    assert_stored(cluster, 0.9, 1.3)
+    with cluster.without(cluster.workers[0]):
+        assert digest_of_output(cluster.master, "cat", spread) == expected[spread]
+    with cluster.without(*cluster.workers[:2]):
+        assert digest_of_output(cluster.master, "cat", second) == expected[second]
+
+
 def an_add_that_does_not_fit_fails_and_leaves_nothing(network):
     cluster = Cluster(network, 3, 32 * MIB)
     assert "out of space" in cluster.master.error("add", network.file(100 * MIB), "--erasure", "2+1")
@@ -139,6 +168,7 @@ CASES = [
     a_fetch_from_kubo_streams_through_a_small_node,
     a_pin_is_converted_and_converted_back,
     lost_shards_are_rebuilt,
+    a_backup_that_lacks_a_pin_is_restored,
     an_add_that_does_not_fit_fails_and_leaves_nothing,
     too_few_domains_are_refused,
 ]

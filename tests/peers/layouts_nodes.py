@@ -1,6 +1,7 @@
 """A cluster whose workers are smaller than its content."""
 
 import hashlib
+import itertools
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -45,20 +46,36 @@ class Cluster:
             "IPFS_KIT_CLUSTER_REPAIR_GRACE": repair_grace,
         }
         self.master = self.start("m1", "--role", "master")
+        self.numbers = itertools.count(1)
         self.workers: list[OwnPeer] = []
         for _ in range(workers):
             self.add_worker()
 
-    def start(self, name: str, *init: str) -> OwnPeer:
+    def init(self, name: str, *init: str) -> OwnPeer:
         options = [*listen_options(), "--name", name, "--zone", name, "--storage-max", f"{self.capacity_bytes}B"]
         node = self.network.keep(OwnPeer(self.network.options.program, self.network.path(), *options, *init))
         node.environment |= self.settings
         node.timeout_seconds = STEP_SECONDS_MAX
+        return node
+
+    def start(self, name: str, *init: str) -> OwnPeer:
+        node = self.init(name, *init)
         wait_for(f"{name} joins", node.up().has_joined)
         return node
 
+    def restore(self, backup: Path) -> None:
+        """Replaces the master, and brings the workers back one after the other."""
+        for node in self.master, *self.workers:
+            node.kill()
+        self.master = self.init("m2", "--role", "master")
+        self.master.run("cluster", "restore", backup)
+        self.master.up()
+        for worker in self.workers:
+            worker.run("cluster", "rejoin", "--join", self.master.text("-q", "cluster", "token", "create"))
+            wait_for("the worker returns", worker.up().has_joined)
+
     def add_worker(self) -> OwnPeer:
-        self.workers.append(self.start(f"w{len(self.workers) + 1}", *self.master.join_options("worker")))
+        self.workers.append(self.start(f"w{next(self.numbers)}", *self.master.join_options("worker")))
         return self.workers[-1]
 
     def pin(self, cid: str) -> dict[str, Any]:

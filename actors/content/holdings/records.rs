@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipfs_kit_core::claim::{RECOVERED, Source};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::{self, PART_KEY};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
@@ -37,9 +38,18 @@ const OWN: u64 = 0;
 /// The expiry of a permanent pin, and of a root without a record of one.
 pub const NEVER: u64 = u64::MAX;
 
+/// In the place of its expiry, a part has this plus the value of its [`PART_KEY`].
+pub const PARTS: u64 = 1 << 62;
+
+fn part_index(at_ms: u64) -> Option<u64> {
+    at_ms.checked_sub(PARTS).filter(|index| *index < PARTS)
+}
+
 /// Whether a pin with this expiry may end before one with the recorded expiry.
 fn may_end_sooner(at_ms: u64, recorded_ms: u64) -> bool {
     match FilesRoot::from_expiry(at_ms) {
+        // Only the leader can tell.
+        _ if part_index(recorded_ms).is_some() => true,
         // Any commit may end it.
         Some(FilesRoot { is_current: true, .. }) => FilesRoot::from_expiry(recorded_ms).is_none(),
         Some(_) => FilesRoot::from_expiry(recorded_ms).is_none_or(|it| it.is_current),
@@ -69,6 +79,11 @@ impl Label {
             Source::Recovered if self.created_ms != 0 => Source::Native,
             source => source,
         }
+    }
+
+    /// For a part from an earlier epoch: the log index of the latest claim on it.
+    pub fn part_index(&self) -> Option<u64> {
+        layout::part_index(&self.metadata).filter(|_| self.source() == Source::Recovered)
     }
 }
 
@@ -120,7 +135,8 @@ impl Entry {
 
     pub fn recovered(cid: Cid, is_direct: bool, expiry_ms: u64) -> Self {
         let metadata = FilesRoot::from_expiry(expiry_ms).map(FilesRoot::metadata);
-        let metadata = direct::marked(metadata.unwrap_or_default(), is_direct);
+        let mut metadata = direct::marked(metadata.unwrap_or_default(), is_direct);
+        metadata.extend(part_index(expiry_ms).map(|it| (PART_KEY.to_owned(), it.to_string())));
         Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 })
     }
 

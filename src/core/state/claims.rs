@@ -334,10 +334,15 @@ impl ClusterState {
             self.claims.sizes.unverified.insert(slot.0);
         }
         let mut kept = before.replicas.clone();
-        if !layout::is_split(&spec.metadata) && self.splits_at_once(Some((slot, &before)), &claims)
+        // The replicas of a direct pin are those of a split one.
+        let fits = direct::is_direct(&before.spec.metadata) && self.has_layout_for(cid, &claims);
+        if !layout::is_split(&spec.metadata)
+            && self.splits_at_once(Some((slot, &before)).filter(|_| !fits), &claims)
         {
             layout::set_split(&mut spec.metadata, true);
-            kept.clear();
+            if !fits {
+                kept.clear();
+            }
         }
         let awaits = layout::is_split(&spec.metadata) && !self.has_layout_for(cid, &claims);
         self.touch_layouts(cid, &claims);

@@ -24,6 +24,7 @@ use crate::pin::network::PUBLIC_KEY;
 use crate::pin::{ContentKind, Pin, PinSpec, ReplicaState, SharedPin};
 use crate::records::{TableId, Write};
 
+mod recovery;
 mod release;
 #[cfg(test)]
 mod tests;
@@ -41,16 +42,17 @@ fn conflict(reason: &str) -> Refusal {
 fn part_claim(
     id: LayoutId,
     scheme: &Scheme,
-    origin: NodeId,
+    (origin, index): (NodeId, u64),
     parts: usize,
     part: &PlacedPart,
 ) -> PlacedClaim {
     let (replicas_min, replicas_max) = scheme.replicas_in(parts);
-    let hidden = [(DEPTH_KEY, UNLISTED), (PUBLIC_KEY, "false")];
+    let marks =
+        [(DEPTH_KEY, UNLISTED), (PUBLIC_KEY, "false"), (layout::PART_KEY, &index.to_string())];
     let spec = PinSpec {
         cid: part.list.clone(),
         name: id.claim_name(),
-        metadata: hidden.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+        metadata: marks.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
         replicas_min,
         replicas_max,
         expires_ms: None,
@@ -268,7 +270,14 @@ impl ClusterState {
             LayoutOp::Begin(_, scheme, _) => check_constraint(&scheme.constraint),
             LayoutOp::Renew(id, _) | LayoutOp::Fail(id, _) => self.layout(*id).map(drop),
             LayoutOp::Add(id, group) => self.judge_group(*id, group),
-            LayoutOp::Complete(id, content) => self.judge_completion(*id, content),
+            LayoutOp::Complete(id, content) => {
+                match self.lacking_parts(self.judge_content(*id, content)?) {
+                    0 => Ok(()),
+                    _ => Err(Refusal::StaleRevision),
+                }
+            }
+            LayoutOp::Recover(id, content) => self.judge_content(*id, content).map(drop),
+            LayoutOp::Hold(..) => Ok(()),
             LayoutOp::Retry(id) if self.may_retry(*id) => Ok(()),
             LayoutOp::Retry(_) => Err(Refusal::StaleRevision),
             LayoutOp::Release(root, check) => self.judge_layout_release(root, *check).map(drop),
@@ -293,11 +302,11 @@ impl ClusterState {
         if layout.is_complete() {
             return Err(conflict("another member has completed its parts"));
         }
-        let claim = |part| part_claim(id, &layout.scheme, origin, parts.len(), part);
+        let claim = |part| part_claim(id, &layout.scheme, (origin, self.index), parts.len(), part);
         parts.iter().try_for_each(|part| self.judge_claim(Owner::Parts, &claim(part)))
     }
 
-    fn judge_completion(&self, id: LayoutId, content: &LayoutContent) -> Result<(), Refusal> {
+    fn judge_content(&self, id: LayoutId, content: &LayoutContent) -> Result<&Layout, Refusal> {
         let layout = self.layout(id)?;
         // A restore may have undone some of the builder's steps.
         if layout.root.as_ref().is_some_and(|root| *root != content.root)
@@ -305,7 +314,7 @@ impl ClusterState {
         {
             return Err(conflict("some of its parts are no longer pinned"));
         }
-        if self.lacking_parts(layout) > 0 { Err(Refusal::StaleRevision) } else { Ok(()) }
+        Ok(layout)
     }
 
     /// Whether [`LayoutOp::Retry`] would change anything.
@@ -343,7 +352,10 @@ impl ClusterState {
                 });
             }
             LayoutOp::Add(id, group) => self.add_group(*id, group, out)?,
-            LayoutOp::Complete(id, content) => self.complete_layout(*id, content, out),
+            LayoutOp::Complete(id, content) | LayoutOp::Recover(id, content) => {
+                self.complete_layout(*id, content, out)
+            }
+            LayoutOp::Hold(node, lists) => self.hold_parts(*node, lists, out)?,
             LayoutOp::Fail(id, reason) => self.layouts.edit(*id, |it| {
                 if let Phase::Building(error) = &mut it.phase {
                     *error = Some(
@@ -386,7 +398,7 @@ impl ClusterState {
             (it.phase, it.part_bytes_max) = (Phase::Building(None), Some(part_bytes_max))
         });
         for part in parts {
-            let mut claim = part_claim(id, &scheme, origin, parts.len(), part);
+            let mut claim = part_claim(id, &scheme, (origin, self.index), parts.len(), part);
             let taken = self.taken_domains(&part.list).unwrap_or_default();
             claim.placed.holders.retain(|node| !taken.contains(node));
             self.claim(Owner::Parts, &claim, out);

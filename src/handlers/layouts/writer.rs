@@ -1,6 +1,6 @@
 //! Turns a stream of blocks into the parts of a layout. This node keeps each group only until its holders have it.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -15,13 +15,15 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::{Block, Codec};
 use ipfs_kit_content::links::links;
 use ipfs_kit_core::claim::{Owner, Source};
+use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Audience, Cid};
+use ipfs_kit_core::layout::Scheme;
 use ipfs_kit_core::ops::{
-    self, LayoutContent, LayoutPlan, LayoutStep, LayoutStepRequest, LayoutStepped, PinInfo,
-    ReplicaSize,
+    self, LayoutContent, LayoutManifest, LayoutPlan, LayoutStep, LayoutStepRequest, LayoutStepped,
+    PinInfo, ReplicaSize,
 };
-use ipfs_kit_parts::{Group, Output, Splitter};
+use ipfs_kit_parts::{Output, Part, Splitter};
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -62,8 +64,8 @@ struct Cutter {
     nodes: BlockStore,
     queue: VecDeque<Queued>,
     ready: VecDeque<Stored>,
-    /// The first list of each group.
-    groups: BTreeSet<Cid>,
+    /// By their first list.
+    groups: BTreeMap<Cid, Vec<(Cid, u64)>>,
     block_bytes: u64,
 }
 
@@ -103,9 +105,11 @@ impl Cutter {
                 Output::Nodes(group) => (group, &mut self.nodes),
             };
             let next = handle.for_upload();
-            let stored =
-                Stored { parts: lists_of(&group)?, _blocks: std::mem::replace(handle, next) };
-            if self.groups.insert(stored.parts[0].0.clone()) {
+            let stored = Stored {
+                parts: group.parts().iter().map(list_of).collect::<Result<_, _>>()?,
+                _blocks: std::mem::replace(handle, next),
+            };
+            if self.groups.insert(stored.parts[0].0.clone(), stored.parts.clone()).is_none() {
                 self.block_bytes += group.parts()[..group.code().data()]
                     .iter()
                     .map(|it| it.len_bytes())
@@ -113,6 +117,17 @@ impl Cutter {
                 self.queue.push_back(Queued::Group(stored));
             }
         }
+        Ok(())
+    }
+
+    fn append(&mut self, manifest: &LayoutManifest) -> Result<(), ipfs_kit_parts::Error> {
+        let (part, blocks) =
+            Part::manifest(manifest.root.audience(), &codec::seal(Kind::Record, manifest));
+        for Block { cid, data } in blocks.into_iter().chain([part.list()?]) {
+            self.queue.push_back(Queued::Put(self.nodes.clone(), checked_block(cid, data)));
+        }
+        let stored = Stored { parts: vec![list_of(&part)?], _blocks: self.nodes.clone() };
+        self.queue.push_back(Queued::Group(stored));
         Ok(())
     }
 
@@ -133,11 +148,9 @@ impl Cutter {
     }
 }
 
-fn lists_of(group: &Group) -> Result<Vec<(Cid, u64)>, ipfs_kit_parts::Error> {
-    let sized = |part: &ipfs_kit_parts::Part| {
-        part.list().map(|list| (list.cid.into(), part.len_bytes() + list.data.len() as u64))
-    };
-    group.parts().iter().map(sized).collect()
+/// A part's list, and its size with that.
+pub(super) fn list_of(part: &Part) -> Result<(Cid, u64), ipfs_kit_parts::Error> {
+    part.list().map(|list| (list.cid.into(), part.len_bytes() + list.data.len() as u64))
 }
 
 /// Builds one layout.
@@ -151,9 +164,8 @@ pub struct Writer<'a> {
 }
 
 /// Every block is in a part that had its replicas.
-#[derive(Clone, Copy, Default)]
 pub struct Written {
-    groups: u64,
+    cutter: Cutter,
     /// Without parity.
     pub block_bytes: u64,
 }
@@ -173,41 +185,42 @@ impl Writer<'_> {
             nodes: blocks.for_upload(),
             queue: VecDeque::new(),
             ready: VecDeque::new(),
-            groups: BTreeSet::new(),
+            groups: BTreeMap::new(),
             block_bytes: 0,
         };
-        let (mut written, batches) = (Written::default(), pin!(batches));
+        let (mut last, batches) = (None, pin!(batches));
         let groups = stream::try_unfold(
-            (cutter, batches, &mut written),
-            |(mut cutter, mut batches, written)| async move {
+            (cutter, batches, &mut last),
+            |(mut cutter, mut batches, last)| async move {
                 while cutter.ready.is_empty() && cutter.splitter.is_some() {
-                    cutter = self.advance(cutter, batches.next().await.transpose()?).await?;
+                    let batch = batches.next().await.transpose()?;
+                    cutter = self.advance(cutter, |it| it.cut(batch)).await?;
                 }
-                *written =
-                    Written { groups: cutter.groups.len() as u64, block_bytes: cutter.block_bytes };
-                Ok(cutter
-                    .ready
-                    .pop_front()
-                    .map(|group| (self.replicate(group), (cutter, batches, written))))
+                let Some(group) = cutter.ready.pop_front() else {
+                    *last = Some(cutter);
+                    return Ok(None);
+                };
+                Ok(Some((self.replicate(group), (cutter, batches, last))))
             },
         );
         let replicated: BoxFuture<'_, Result<(), Failure>> =
             Box::pin(groups.try_buffer_unordered(GROUPS_AT_ONCE).try_collect());
         replicated.await?;
-        Ok(written)
+        let cutter = last.ok_or_else(stopping)?;
+        Ok(Written { block_bytes: cutter.block_bytes, cutter })
     }
 
     async fn advance(
         self,
         mut cutter: Cutter,
-        batch: Option<Vec<Block>>,
+        cut: impl FnOnce(&mut Cutter) -> Result<(), ipfs_kit_parts::Error> + Send + 'static,
     ) -> Result<Cutter, Failure> {
-        let (mut batch, until) = (Some(batch), Instant::now() + PATIENCE);
+        let (mut cut, until) = (Some(cut), Instant::now() + PATIENCE);
         loop {
-            let first = batch.take();
+            let first = cut.take();
             let job = move || {
                 let cut = first
-                    .map_or(Ok(()), |batch| cutter.cut(batch))
+                    .map_or(Ok(()), |cut| cut(&mut cutter))
                     .map_err(|error| split_failure(&error));
                 (cut.and_then(|()| cutter.store()), cutter)
             };
@@ -308,14 +321,26 @@ impl Writer<'_> {
         }
     }
 
-    /// Waits for the repair of parts whose holders have failed meanwhile, as long as that makes progress.
+    /// Adds the manifest. Then it waits for the repair of parts whose holders have failed meanwhile, as long as that makes progress.
     pub async fn complete(
         self,
         root: Cid,
-        written: Written,
+        Written { mut cutter, .. }: Written,
         size: ReplicaSize,
     ) -> Result<(), Failure> {
-        let step = LayoutStep::Complete(LayoutContent { root, size, groups: written.groups });
+        let LayoutPlan {
+            scheme: Scheme { code, replicas: (_, replicas), .. }, part_bytes_max, ..
+        } = *self.plan;
+        let groups = Vec::from_iter(std::mem::take(&mut cutter.groups).into_values());
+        let step = LayoutStep::Complete(LayoutContent {
+            root: root.clone(),
+            size,
+            groups: groups.len() as u64 + 1,
+        });
+        let manifest = LayoutManifest { root, size, code, replicas, part_bytes_max, groups };
+        for group in self.advance(cutter, move |it| it.append(&manifest)).await?.ready {
+            self.replicate(group).await?;
+        }
         let (mut least, mut since) = (u64::MAX, Instant::now());
         loop {
             match self.step(step.clone()).await?.lacking {

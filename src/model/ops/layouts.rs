@@ -61,6 +61,55 @@ pub struct LayoutContent {
     pub groups: u64,
 }
 
+/// The content of a layout's last part, from which the layout is recovered if the masters have lost it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutManifest {
+    pub root: Cid,
+    pub size: ReplicaSize,
+    pub code: Code,
+    /// The target of each part that is not a shard.
+    pub replicas: u16,
+    pub part_bytes_max: u64,
+    /// The list and the size of each part.
+    pub groups: Vec<Vec<(Cid, u64)>>,
+}
+
+/// Parts that the calling member has from before a restore.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PartOfferRequest {
+    /// At most 512 lists, each with the log index of the latest claim on it that the member knew.
+    pub parts: Vec<(Cid, u64)>,
+}
+
+/// What has become of offered parts, in their order.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PartsOffered {
+    pub parts: Vec<OfferedPart>,
+    /// Whether more manifests may come: workers are still awaited, or a layout is being recovered.
+    pub is_recovering: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum OfferedPart {
+    /// The layout that it was kept for is missing.
+    Unclaimed,
+    /// The member has to keep it a while longer.
+    Pending,
+    Kept,
+}
+
+/// Some groups of a layout that is being recovered.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutRecoverRequest {
+    pub id: LayoutId,
+    /// With at most 64 of its groups.
+    pub manifest: LayoutManifest,
+    /// In the last request, the number of all groups.
+    #[serde(default)]
+    pub groups: Option<u64>,
+}
+
 /// What a step has led to.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LayoutStepped {

@@ -18,8 +18,9 @@ use super::follows::*;
 use super::index::*;
 use super::keys::*;
 use super::layouts::{
-    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutStepRequest,
-    LayoutStepped, PartLocateRequest, PartLocations,
+    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutRecoverRequest,
+    LayoutStepRequest, LayoutStepped, PartLocateRequest, PartLocations, PartOfferRequest,
+    PartsOffered,
 };
 use super::names::*;
 use super::overview::{LeaderReadings, Overview};

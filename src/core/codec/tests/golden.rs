@@ -80,6 +80,7 @@ fn current() -> Samples {
         ops::LayoutState,
         ops::LayoutStep,
         ops::MemberState,
+        ops::OfferedPart,
         ops::PinStatusKind,
         ops::PlacementReason,
         ops::RebalanceWait,

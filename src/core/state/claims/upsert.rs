@@ -106,6 +106,9 @@ impl ClusterState {
             }
             let spec = &upsert.claim.placed.spec;
             let key = self.key(owner, upsert.source, &spec.name);
+            if upsert.replaces.is_none() && self.is_lesser_offer(key, spec) {
+                continue;
+            }
             if !upsert.replaces.as_ref().is_some_and(|old| old.has_successor) {
                 self.put_claim(key, &upsert.claim, out);
                 self.track_batch(key, &spec.cid);
@@ -117,6 +120,18 @@ impl ClusterState {
             }
         }
         Ok(Outcome::Each { index: self.index, refused })
+    }
+
+    /// Members offer what they have of a root concurrently, under one name. The root block does not stand in for the
+    /// content, nor parts for whole replicas.
+    fn is_lesser_offer(&self, key: Key<'_>, new: &PinSpec) -> bool {
+        let keeps_more = |old: &Claim| match direct::is_direct(&new.metadata) {
+            true => !old.is_direct(),
+            false => old.wants_whole() && Code::of(&new.metadata).is_some(),
+        };
+        key.source == Some(Source::Recovered)
+            && self.level().has(Feature::Layouts)
+            && self.with_claims(&new.cid, |all| all.iter().any(|it| key.is(it) && keeps_more(it)))
     }
 
     /// The new root may need blocks of the old one, so these stay until it has its replicas.

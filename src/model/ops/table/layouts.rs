@@ -14,6 +14,12 @@ macro_rules! rows {
                 /// find blocks in parts
                 LayoutLocate = "layout.locate" [Everyone, Cluster, AnyMaster, Internal] Read @ Layouts:
                     PartLocateRequest => PartLocations, r#"{"cids":[]}"#;
+                /// offer the parts that a member has from before a restore
+                LayoutOffer = "layout.offer" [Members, Cluster, Leader, Internal] @ Layouts:
+                    PartOfferRequest => PartsOffered, r#"{"parts":[]}"#;
+                /// recover a layout from its manifest
+                LayoutRecover = "layout.recover" [Members, Cluster, Leader, Internal] @ Layouts:
+                    LayoutRecoverRequest => Nothing, r#"{"id":1,"manifest":{"root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","size":{"block_bytes":0,"content_bytes_min":0,"content_bytes_max":0,"kind":"file"},"code":"spread","replicas":1,"part_bytes_max":1,"groups":[]}}"#;
                 /// add parts to a layout, renew it or complete it
                 LayoutUpdate = "layout.update" [Members, Cluster, Leader, Internal] @ Layouts:
                     LayoutStepRequest => LayoutStepped, r#"{"id":1,"step":{"renew":0}}"#;
