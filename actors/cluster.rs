@@ -5,6 +5,7 @@
 //! is what they share: [`rpc`] asks one member, [`guide`] knows whom to ask.
 
 pub mod admission;
+pub(crate) mod block_answers;
 pub mod coordination;
 pub mod dial_back;
 pub mod dynamic_role;

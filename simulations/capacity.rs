@@ -43,7 +43,7 @@ pub fn parse(text: &str) -> Result<Description, Mistake> {
 /// Answers the description's questions, or the default ones if it has none. Equal descriptions get equal answers.
 pub fn plan(description: &Description) -> Result<Answers, Mistake> {
     let (cluster, mut cases) = check(description)?;
-    let batches: Vec<Batch> = description.pins.iter().map(Batch::of).collect();
+    let batches = Batch::all(&description.pins, &cluster)?;
     let pins: u64 = batches.iter().map(|batch| batch.count).sum();
     let per_question = description.sample();
     let placed = placement::affordable_pins(cluster.machines().len()).max(per_question);
@@ -65,11 +65,11 @@ pub fn plan(description: &Description) -> Result<Answers, Mistake> {
             Case::Add(machines) => growth.push(growth::add(&model, machines)?),
         }
     }
-    let Model { cluster, batches, layout, .. } = model;
+    let Model { cluster, layout, .. } = model;
     Ok(Answers {
         members: cluster.machines().len() as u64,
         pins,
-        content_bytes: batches.iter().map(|batch| batch.count * batch.size_bytes).sum(),
+        content_bytes: description.pins.iter().map(|group| group.count * group.size.0).sum(),
         stored_bytes: layout.used_bytes.values().sum(),
         under_replicated_pins: layout.under_replicated_pins,
         sample,

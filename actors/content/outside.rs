@@ -165,8 +165,9 @@ impl Outside {
         first: &Cid,
         origins: Vec<String>,
         to: Destination<'_>,
+        pace: remotes::Paced<'_>,
     ) -> Result<(Transferred, Missed), TransferError> {
-        let (from_remotes, has_remote_failed) = self.remotes.bring(root, first, to).await?;
+        let (from_remotes, has_remote_failed) = self.remotes.bring(root, first, to, pace).await?;
         if from_remotes.blocks > 0 && !has_remote_failed || Audience::of(root).is_some() {
             return Ok((from_remotes, Missed { has_remote_failed, ..Missed::default() }));
         }

@@ -89,7 +89,10 @@ impl Transfer {
             if !has_more {
                 progress.set_source(FetchSource::Outside);
                 progress.set_lacks_member(true);
-                let (came, missed) = self.outside.bring(root, &first, others.origins(), to).await?;
+                let (came, missed) = self
+                    .outside
+                    .bring(root, &first, others.origins(), to, Some((&self.pace, purpose)))
+                    .await?;
                 progress.set_source(FetchSource::Members);
                 if missed.network.is_some() || missed.has_remote_failed {
                     members.last = format!("{NOBODY_ELSE}{}", missed.network_text());

@@ -15,7 +15,7 @@ use ipfs_kit_core::ops::{self, Handles, LayoutBuildRequest, LayoutBuilt, Replica
 use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_handlers::content::read_failure;
 use ipfs_kit_handlers::layouts::blocks_for;
-use ipfs_kit_handlers::layouts::writer::Writer;
+use ipfs_kit_handlers::layouts::writer::{Writer, is_full};
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
@@ -82,7 +82,11 @@ async fn run_build(service: &Layouts, request: LayoutBuildRequest) {
     };
     let state = tokio::select! {
         biased;
-        built = Box::pin(build(&service.ctx, &request)) => built.map_or_else(|it| LayoutBuilt::Failed(it.message), |()| LayoutBuilt::Complete),
+        built = Box::pin(build(&service.ctx, &request)) => match built {
+            Ok(()) => LayoutBuilt::Complete,
+            Err(error) if is_full(&error) => LayoutBuilt::Full(error.message),
+            Err(error) => LayoutBuilt::Failed(error.message),
+        },
         () = abandoned => LayoutBuilt::Failed("the leader stopped asking for it".to_owned()),
     };
     service.builds.write(|builds| builds.get_mut(&id).map(|it| it.state = state));

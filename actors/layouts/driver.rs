@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use futures_util::future::join4;
+use futures_util::future::{join, join5};
 use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::accounts::Accounts;
@@ -26,6 +26,7 @@ use crate::Layouts;
 use crate::builder::{ANSWER_AFTER, run_builds};
 use crate::check::check_release;
 use crate::locate::read_lists;
+use crate::policy::{convert_settled_pins, spread_large_pins};
 
 /// Builds and checks that run concurrently in the cluster.
 const RUNNING_MAX: usize = 8;
@@ -45,6 +46,14 @@ enum Work {
     Release,
 }
 
+/// Why an attempt has ended.
+#[derive(Debug)]
+enum Stopped {
+    Failed(String),
+    /// For lack of space or quota.
+    Full(String),
+}
+
 impl Service for Layouts {
     const NAME: &'static str = "layouts";
 
@@ -55,11 +64,12 @@ impl Service for Layouts {
                 attempt(self, LayoutId(id)).await;
             }
         };
-        join4(
+        join5(
             runner.drive_each(&changed, || due(self), drive),
             watch(&self.ctx, &changed),
             run_builds(self),
             read_lists(self),
+            join(spread_large_pins(&self.ctx), convert_settled_pins(&self.ctx)),
         )
         .await;
     }
@@ -98,19 +108,19 @@ fn work_on(state: &ClusterState, id: LayoutId, layout: &Layout) -> Option<Work> 
 fn due(service: &Layouts) -> Vec<String> {
     let mut retries = service.retries.read(Clone::clone);
     let due = service.ctx.consensus().state.read(|state| {
-        retries.retain(|id, _| state.layouts().get(*id).is_some());
-        let waits = |id: LayoutId, layout: &Layout| {
+        retries.retain(|(root, scheme), _| state.layouts().target(root, scheme).is_some());
+        let waits = |layout: &Layout| {
             // A user has asked for another attempt, if the reason is gone.
             let is_reset =
                 |failures| failures >= ATTEMPTS_NOTABLE && layout.phase == Phase::Building(None);
-            retries
-                .get(&id)
+            let key = layout.root.clone().map(|root| (root, layout.scheme.clone()));
+            key.and_then(|key| retries.get(&key))
                 .is_some_and(|(failures, at)| *at > Instant::now() && !is_reset(*failures))
         };
         let due = state
             .layouts()
             .iter()
-            .filter(|(id, it)| !waits(*id, it) && work_on(state, *id, it).is_some());
+            .filter(|(id, it)| work_on(state, *id, it).is_some() && !waits(it));
         due.take(QUEUED_MAX).map(|(id, _)| id.0.to_string()).collect()
     });
     service.retries.write(|all| *all = retries);
@@ -121,37 +131,45 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     let (ctx, begun) = (&*service.ctx, Instant::now());
     let work = ctx.consensus().state.read(|state| {
         let layout = state.layouts().get(id)?;
-        work_on(state, id, layout).zip(layout.root.clone())
+        Some((work_on(state, id, layout)?, (layout.root.clone()?, layout.scheme.clone())))
     });
-    let Some((work, root)) = work.filter(|_| ctx.is_leader()) else { return };
-    let failures = service.retries.read(|all| all.get(&id).map_or(0, |it| it.0));
+    let Some((work, key)) = work.filter(|_| ctx.is_leader()) else { return };
+    let (root, failures) = (&key.0, service.retries.read(|all| all.get(&key).map_or(0, |it| it.0)));
     let result = match work {
-        Work::Build => have_built(ctx, id, &root, failures).await,
+        Work::Build => have_built(ctx, id, root, failures).await,
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
-        Work::Release => match check_release(ctx, &root).await {
+        Work::Release => match check_release(ctx, root).await {
             Ok(Some(check)) => commit(ctx, LayoutOp::Release(root.clone(), check)).await,
-            checked => checked.map(drop),
+            checked => checked.map(drop).map_err(Stopped::Failed),
         },
     };
-    let Err(reason) = result else {
-        service.retries.write(|all| all.remove(&id));
+    let Err(stopped) = result else {
+        service.retries.write(|all| all.remove(&key));
         return;
     };
-    tracing::warn!(%root, %reason, "the layout of a pin was not changed; retrying");
-    // An attempt reads all the content up to the point where it fails.
-    let pause =
-        backoff(failures + 1, RETRY_FIRST, RETRY_MAX).max(begun.elapsed() * failures.min(2));
-    service.retries.write(|all| all.insert(id, (failures + 1, Instant::now() + pause)));
-    if failures + 1 >= ATTEMPTS_NOTABLE
-        && matches!(work, Work::Build)
-        && commit(ctx, LayoutOp::Fail(id, reason)).await.is_err()
+    tracing::warn!(%root, ?stopped, "the layout of a pin was not changed; retrying");
+    // An attempt reads all the content up to the point where it fails, and one that does not fit fills the members.
+    let (failures, factor, op) = match stopped {
+        Stopped::Failed(reason) => (failures + 1, failures.min(2), LayoutOp::Fail(id, reason)),
+        Stopped::Full(reason) if failures == 0 => (1, 0, LayoutOp::Fail(id, reason)),
+        Stopped::Full(reason) => (
+            ATTEMPTS_NOTABLE.max(failures + 1),
+            failures.min(10).pow(2),
+            LayoutOp::Discard(id, reason),
+        ),
+    };
+    let pause = backoff(failures, RETRY_FIRST, RETRY_MAX).max(begun.elapsed() * factor);
+    service.retries.write(|all| all.insert(key, (failures, Instant::now() + pause)));
+    if failures >= ATTEMPTS_NOTABLE && matches!(work, Work::Build) && commit(ctx, op).await.is_err()
     {
         tokio::time::sleep(RETRY_FIRST).await;
     }
 }
 
-async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), String> {
-    ctx.submit_to_see(op.into(), ctx.leader_caller()).await.map_err(|error| error.message)
+async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), Stopped> {
+    ctx.submit_to_see(op.into(), ctx.leader_caller())
+        .await
+        .map_err(|error| Stopped::Failed(error.message))
 }
 
 /// Members that have the content come first, and then workers with much free space. Each failure tries the next one.
@@ -185,7 +203,7 @@ fn largest_quota(state: &ClusterState, root: &Cid) -> Option<u64> {
     wanting.map(quota).try_fold(0, |largest, quota| Some(quota?.max(largest)))
 }
 
-async fn have_built(ctx: &Context, id: LayoutId, root: &Cid, failures: u32) -> Result<(), String> {
+async fn have_built(ctx: &Context, id: LayoutId, root: &Cid, failures: u32) -> Result<(), Stopped> {
     let state = &ctx.consensus().state;
     let planned = state.read(|state| {
         let (pin, scheme) =
@@ -203,8 +221,11 @@ async fn have_built(ctx: &Context, id: LayoutId, root: &Cid, failures: u32) -> R
             },
         ))
     });
-    let (builder, request) = planned.ok_or("no member can build it")?;
-    state.read(|state| check_scheme(state, &request.plan.scheme)).map_err(|it| it.to_string())?;
+    let (builder, request) =
+        planned.ok_or_else(|| Stopped::Failed("no member can build it".to_owned()))?;
+    state
+        .read(|state| check_scheme(state, &request.plan.scheme))
+        .map_err(|it| Stopped::Failed(it.to_string()))?;
     let is_wanted = || {
         ctx.is_leader() && state.read(|state| state.layout(id).is_ok_and(|it| !it.is_complete()))
     };
@@ -218,10 +239,14 @@ async fn have_built(ctx: &Context, id: LayoutId, root: &Cid, failures: u32) -> R
                     .await
             }
         };
-        if let Err(reason) | Ok(LayoutBuilt::Failed(reason)) = built
-            && is_wanted()
-        {
-            return Err(format!("{builder}: {reason}"));
+        match built {
+            Err(reason) | Ok(LayoutBuilt::Failed(reason)) if is_wanted() => {
+                return Err(Stopped::Failed(format!("{builder}: {reason}")));
+            }
+            Ok(LayoutBuilt::Full(reason)) if is_wanted() => {
+                return Err(Stopped::Full(format!("{builder}: {reason}")));
+            }
+            _ => {}
         }
     }
     Ok(())

@@ -5,9 +5,11 @@
 
 mod builder;
 mod check;
+mod damage;
 mod driver;
 mod locate;
 mod memory;
+mod policy;
 mod read;
 mod shards;
 

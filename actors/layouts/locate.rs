@@ -42,7 +42,7 @@ pub(crate) fn holders_of(
         let mut holders =
             Vec::from_iter(replicas.keys().copied().filter(|node| state.is_up(*node, away)));
         holders.sort_by_key(|node| replicas[node].state != ReplicaState::Pinned);
-        PartHolders { list: list.clone(), holders }
+        PartHolders { list: list.clone(), holders, is_readable: state.is_readable(list, away) }
     };
     lists.iter().map(of_part).collect()
 }
@@ -120,7 +120,7 @@ fn locations(service: &Layouts, cids: &[Cid]) -> PartLocations {
                     let parts = &groups[group];
                     let is_down = |part: &PartHolders| part.holders.is_empty();
                     (
-                        parts.get(usize::from(*shard)).is_none_or(is_down),
+                        parts.get(usize::from(*shard)).map(|it| (!it.is_readable, is_down(it))),
                         parts.iter().filter(|it| is_down(it)).count(),
                     )
                 });

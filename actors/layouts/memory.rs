@@ -6,13 +6,15 @@ use std::sync::Arc;
 use ipfs_kit_actors::service::ServiceRef;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::layout::LayoutId;
 use ipfs_kit_core::layout::locator::Locator;
+use ipfs_kit_core::layout::{LayoutId, Scheme};
 use ipfs_kit_core::ops::{LayoutBuildRequest, LayoutBuilt};
 use ipfs_kit_handlers::Context;
 use ipfs_kit_parts::Group;
-use tokio::sync::{Notify, OnceCell};
+use tokio::sync::{Notify, OnceCell, Semaphore};
 use tokio::time::Instant;
+
+const REBUILDS_MAX: usize = 2;
 
 /// A build on this node.
 pub(crate) struct Build {
@@ -33,10 +35,12 @@ pub struct Layouts {
     pub(crate) unlocated_until: Shared<Option<Instant>>,
     /// The groups that blocks were last rebuilt from, by their first list.
     pub(crate) groups: Shared<VecDeque<(Cid, Arc<OnceCell<Group>>)>>,
+    /// A rebuild keeps K times its bytes in memory.
+    pub(crate) rebuilds: Semaphore,
     pub(crate) builds: Shared<BTreeMap<LayoutId, Build>>,
     pub(crate) build_added: Notify,
-    /// On the leader: the failures in a row of the work on a layout, and when it is tried again.
-    pub(crate) retries: Shared<BTreeMap<LayoutId, (u32, Instant)>>,
+    /// On the leader: the failures in a row of the work on a root's layouts with a scheme, and when it is tried again.
+    pub(crate) retries: Shared<BTreeMap<(Cid, Scheme), (u32, Instant)>>,
 }
 
 impl Layouts {
@@ -47,6 +51,7 @@ impl Layouts {
             located_at: Shared::default(),
             unlocated_until: Shared::default(),
             groups: Shared::default(),
+            rebuilds: Semaphore::new(REBUILDS_MAX),
             builds: Shared::default(),
             build_added: Notify::new(),
             retries: Shared::default(),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,7 +29,7 @@ const GROUPS_KEPT: usize = 4;
 
 impl Layouts {
     /// `None` if no master has answered.
-    async fn locate(&self, cids: &[Cid], waits: bool) -> Option<PartLocations> {
+    pub(crate) async fn locate(&self, cids: &[Cid], waits: bool) -> Option<PartLocations> {
         if cids.is_empty() || !has_layouts(&self.ctx) {
             return Some(PartLocations::default());
         }
@@ -80,7 +81,7 @@ impl Layouts {
                 .filter(|(cid, _)| distinct.insert(*cid))
                 .take_while(fits),
         );
-        let mut found = BTreeMap::new();
+        let (mut found, member_bytes) = (BTreeMap::new(), AtomicU64::new(0));
         let attempts = [Config::HOLDERS, Config::ALL_HOLDERS]
             .map(|config| (0..missing[0].1.len()).map(move |nth| (config, nth)));
         for (config, nth) in attempts.into_iter().flatten() {
@@ -91,7 +92,7 @@ impl Layouts {
                 by_group.entry(*group).or_default().push(((*shard).into(), *cid));
             }
             let read = |(group, wanted): (u32, Vec<_>)| {
-                Some(self.read_from(groups.get(group as usize)?, wanted, config))
+                Some(self.read_from(groups.get(group as usize)?, wanted, config, &member_bytes))
             };
             found.extend(
                 join_all(Vec::from_iter(by_group.into_iter().filter_map(read)))
@@ -105,7 +106,12 @@ impl Layouts {
             }
         }
         let parts = (!found.contains_key(&cids[0])).then_some(PartsMiss::Unavailable);
-        FromRemotes { blocks: found.into_iter().collect(), has_failed: false, parts }
+        FromRemotes {
+            blocks: found.into_iter().collect(),
+            has_failed: false,
+            parts,
+            member_bytes: member_bytes.into_inner(),
+        }
     }
 
     async fn read_from(
@@ -113,13 +119,16 @@ impl Layouts {
         parts: &[PartHolders],
         wanted: Vec<(usize, Cid)>,
         config: Config,
+        member_bytes: &AtomicU64,
     ) -> BTreeMap<Cid, Bytes> {
         let mut found = from_shards(&self.ctx, parts, &wanted, config).await;
+        member_bytes.fetch_add(found.values().map(|it| it.len() as u64).sum(), Ordering::Relaxed);
         let lost = Vec::from_iter(wanted.iter().filter(|(_, cid)| !found.contains_key(cid)));
         if lost.is_empty() || parts.len() == 1 {
             return found;
         }
         let Some(group) = self.group(parts).await else { return found };
+        let _permit = self.rebuilds.acquire().await;
         let mut shards = Shards::new(&self.ctx, group, parts, config);
         shards.given.extend(found.iter().map(|(cid, block)| (BlockKey::of(cid), block.clone())));
         shards.absent.extend(lost.iter().map(|(shard, cid)| (*shard, BlockKey::of(cid))));
@@ -134,6 +143,7 @@ impl Layouts {
             }
             lost.retain(|cid| !found.contains_key(cid));
         }
+        member_bytes.fetch_add(shards.fetched_bytes, Ordering::Relaxed);
         found
     }
 

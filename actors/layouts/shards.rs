@@ -88,6 +88,7 @@ pub(crate) struct Shards<'a> {
     inputs: BTreeMap<BlockKey, Bytes>,
     /// The blocks that a shard's holders did not send.
     pub(crate) absent: BTreeSet<(usize, BlockKey)>,
+    pub(crate) fetched_bytes: u64,
 }
 
 impl<'a> Shards<'a> {
@@ -105,6 +106,7 @@ impl<'a> Shards<'a> {
             given: BTreeMap::new(),
             inputs: BTreeMap::new(),
             absent: BTreeSet::new(),
+            fetched_bytes: 0,
         }
     }
 
@@ -119,6 +121,7 @@ impl<'a> Shards<'a> {
             }
         }
         let fetched = from_shards(self.ctx, self.parts, &lacking, self.config).await;
+        self.fetched_bytes += fetched.values().map(|it| it.len() as u64).sum::<u64>();
         self.inputs.extend(fetched.iter().map(|(cid, block)| (BlockKey::of(cid), block.clone())));
         lacking.retain(|(_, cid)| !fetched.contains_key(cid));
         self.absent.extend(lacking.iter().map(|(shard, cid)| (*shard, BlockKey::of(cid))));

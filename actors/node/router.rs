@@ -20,6 +20,7 @@ use ipfs_kit_core::rights::{self, authorise};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::cluster::admission::Admissions;
+use crate::cluster::block_answers::BlockAnswers;
 use crate::cluster::monitoring::{GoodbyeCame, HeartbeatCame, IdentityTaken, Monitoring, Removed};
 use crate::cluster::places::Places;
 use crate::cluster::rpc::answer;
@@ -73,6 +74,8 @@ pub struct Router {
     pub runner: ActorRef<RunnerActor>,
     /// Takes gossip about tasks.
     pub task_gossip: TaskGossip,
+    /// Begins empty.
+    pub block_answers: BlockAnswers,
 }
 
 impl Router {
@@ -81,7 +84,15 @@ impl Router {
     }
 
     async fn serve_path(&self, first: Cid, path: DagPath) -> Response {
-        asked(self.ipfs.ask(ServeBlocks { cids: vec![first], path: Some(path) }).await)
+        asked(
+            self.ipfs
+                .ask(ServeBlocks {
+                    cids: vec![first],
+                    path: Some(path),
+                    bytes_max: self.block_answers.bytes_max(),
+                })
+                .await,
+        )
     }
 
     /// Passes on what comes in until the network closes its end.
@@ -107,9 +118,16 @@ impl Router {
                 let Some(place) = places.take(from, &mut request) else { return };
                 let router = self.clone();
                 ctx.task("serve", deadlines::MEMBERS, async move {
-                    let response = router.serve(from, request).await;
+                    let has_blocks =
+                        matches!(request, Request::Blocks { .. } | Request::PrivateBlocks { .. });
+                    let response = async { answer(&router.serve(from, request).await) };
+                    let response = if has_blocks {
+                        router.block_answers.count(response).await
+                    } else {
+                        response.await
+                    };
                     // The caller may have given up.
-                    let _ = reply.send(answer(&response));
+                    let _ = reply.send(response);
                     drop(place);
                 });
             }
@@ -228,9 +246,15 @@ impl Router {
             Request::ViewRecords { index, after } => {
                 self.view_part(from, index, After::Record(after)).await
             }
-            Request::Blocks { cids } | Request::PrivateBlocks { cids, .. } => {
-                asked(self.ipfs.ask(ServeBlocks { cids, path: None }).await)
-            }
+            Request::Blocks { cids } | Request::PrivateBlocks { cids, .. } => asked(
+                self.ipfs
+                    .ask(ServeBlocks {
+                        cids,
+                        path: None,
+                        bytes_max: self.block_answers.bytes_max(),
+                    })
+                    .await,
+            ),
             Request::Path { root, names, from } => self.serve_path(from, (root, names)).await,
             Request::Have { cids } | Request::PrivateHave { cids, .. } => {
                 asked(self.ipfs.ask(ServeHave { cids }).await)

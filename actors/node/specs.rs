@@ -11,6 +11,7 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::Part;
 use tokio::sync::oneshot;
 
+use crate::cluster::block_answers::BlockAnswers;
 use crate::cluster::coordination::Coordination;
 use crate::cluster::dynamic_role::{self, DynamicRole};
 use crate::cluster::guide::Guide;
@@ -72,6 +73,7 @@ impl ClusterPart {
             }
         });
         let router = Router {
+            block_answers: BlockAnswers::default(),
             node,
             view: self.cluster.view.clone(),
             consensus: self.cluster.consensus.clone(),

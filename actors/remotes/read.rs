@@ -164,7 +164,7 @@ async fn read_located(ctx: &Context, cids: &[Cid], located: RemoteLocations) -> 
     FromRemotes {
         blocks,
         has_failed: cids.first().is_some_and(|first| missing.contains_key(first)),
-        parts: None,
+        ..FromRemotes::default()
     }
 }
 

@@ -59,7 +59,7 @@ pub struct Loss {
     pub held_bytes: u64,
     /// Replicas that repair creates.
     pub moved_replicas: u64,
-    /// Their total size.
+    /// The bytes that are transferred for them.
     pub moved_bytes: u64,
     /// From the failure until repair begins: the lease and the repair grace.
     pub detection_ms: u64,

@@ -30,6 +30,8 @@ pub(super) struct Pin {
     /// The size of one of them.
     pub(super) size_bytes: u64,
     pub(super) holders: Vec<NodeId>,
+    /// The holders without which it is lost: more than one for a group of shards, of which each has one.
+    pub(super) needed: usize,
 }
 
 impl Pin {

@@ -18,3 +18,4 @@ settings:
 pins:
   - {count: 7, size: "0B", replicas: 1}
   - {count: 300, size: "1500000B", replicas: 2}
+  - {count: 5, size: "4000000B", erasure: "2+1"}

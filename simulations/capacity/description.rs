@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use ipfs_kit_actors::node::settings::Timing;
+use ipfs_kit_core::layout::Code;
 use ipfs_kit_core::limits::REPLICAS_MAX;
 use ipfs_kit_core::member::{HoldChoice, Role};
 use ipfs_kit_core::setting::config::{Config, Key};
@@ -13,7 +14,7 @@ use serde::Deserialize;
 use crate::input::Mistake;
 use crate::input::units::{Lined, Size, Text, Time, scalar};
 
-const PINS_MAX: u64 = 10_000_000;
+pub(super) const PINS_MAX: u64 = 10_000_000;
 /// More than `cluster describe` can write, which is one for each number of replicas and power of two.
 const PIN_GROUPS_MAX: usize = 5_000;
 /// Of all replicas together, so that no sum of sizes overflows.
@@ -133,8 +134,13 @@ pub(super) struct PinGroup {
     pub(super) count: u64,
     /// The size of one replica of one pin.
     pub(super) size: Size,
-    /// The target number of replicas, from 1 to 64.
-    pub(super) replicas: u16,
+    /// The target number of replicas, from 1 to 64. It is required without `erasure`.
+    pub(super) replicas: Option<u16>,
+    /// Whether the pins are cut into parts, each of which has those replicas.
+    #[serde(default)]
+    pub(super) spread: bool,
+    /// An erasure code such as 4+2, in place of replicas.
+    pub(super) erasure: Option<Code>,
 }
 
 /// One change to the described cluster. It has exactly one key.
@@ -175,14 +181,23 @@ impl Description {
             if group.count == 0 {
                 return mistake("count must be at least 1".to_owned());
             }
-            if !(1..=REPLICAS_MAX).contains(&group.replicas) {
-                return mistake(format!("replicas must be from 1 to {REPLICAS_MAX}"));
-            }
+            let replicas = match (group.replicas, group.erasure.filter(|it| it.is_erasure())) {
+                (Some(replicas @ 1..=REPLICAS_MAX), None) if group.erasure.is_none() => replicas,
+                (Some(_), None) if group.erasure.is_none() => {
+                    return mistake(format!("replicas must be from 1 to {REPLICAS_MAX}"));
+                }
+                (None, Some(code)) if !group.spread => code.shards().div_ceil(code.data()) as u16,
+                _ => {
+                    return mistake(
+                        "pins have either replicas, or erasure with a code such as 4+2".to_owned(),
+                    );
+                }
+            };
             pins = pins.saturating_add(group.count);
             if pins > PINS_MAX {
                 return mistake(format!("there are more than {PINS_MAX} pins"));
             }
-            bytes += u128::from(group.count * u64::from(group.replicas)) * u128::from(group.size.0);
+            bytes += u128::from(group.count * u64::from(replicas)) * u128::from(group.size.0);
             if bytes > BYTES_MAX {
                 return mistake("all replicas together are over the limit of 1 EiB".to_owned());
             }

@@ -40,9 +40,12 @@ pub(super) fn add(model: &Model<'_>, machines: Vec<Machine>) -> Result<Growth, M
         let pin = &mut pins[number_of(&planned.cid)];
         // A sample is less even than the whole, so its moves between old members would not all happen.
         if !model.is_sampled || new.contains(&planned.to) {
-            let (sources, targets) = (pin.holders.clone(), vec![planned.to]);
+            let (sources, targets) = (
+                if pin.needed > 1 { vec![planned.from] } else { pin.holders.clone() },
+                vec![planned.to],
+            );
             let (count, size_bytes) = (pin.count, pin.size_bytes);
-            transfers.push(Transfer { count, size_bytes, sources, targets });
+            transfers.push(Transfer { count, size_bytes, sources, targets, reads: 1 });
         }
         pin.holders.retain(|node| *node != planned.from);
         pin.holders.push(planned.to);

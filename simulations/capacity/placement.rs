@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::layout::Code;
 use ipfs_kit_core::quantity::display_size;
+use ipfs_kit_core::replicas::groups::part_bytes_max;
 use ipfs_kit_core::replicas::placement::{self, Fleet, Wish};
+use ipfs_kit_parts::group_count;
 
 use super::cluster::{Cluster, Pin, cid_of};
-use super::description::{PinGroup, SAMPLE_MAX};
+use super::description::{PINS_MAX, PinGroup, SAMPLE_MAX};
 use crate::input::Mistake;
 use crate::input::units::Lined;
 use crate::rng::Rng;
@@ -22,19 +25,39 @@ const PART_BY_BYTES: f64 = 0.8;
 /// Pins that are placed with one `Fleet`, whose caps on weights follow the loads only when it is built.
 const PINS_PER_FLEET: usize = 256;
 
-/// Equal pins that have no holders yet.
+/// Equal pins that have no holders yet. A group of parts counts as a pin, and each of its shards as a replica.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Batch {
     pub(super) line: u64,
     pub(super) count: u64,
     pub(super) size_bytes: u64,
     pub(super) replicas: usize,
+    /// The replicas without which it is lost.
+    pub(super) needed: usize,
 }
 
 impl Batch {
-    pub(super) fn of(group: &Lined<PinGroup>) -> Self {
-        let replicas = group.replicas.into();
-        Self { line: group.line, count: group.count, size_bytes: group.size.0, replicas }
+    pub(super) fn all(groups: &[Lined<PinGroup>], cluster: &Cluster) -> Result<Vec<Self>, Mistake> {
+        let (fleet, mut pins) = (Fleet::of(cluster.state()), 0_u64);
+        let holders = || cluster.machines().iter().filter(|it| fleet.is_first_choice(it.node));
+        let batch = |group: &Lined<PinGroup>| {
+            let code = group.erasure.or(group.spread.then_some(Code::NONE));
+            let part_bytes = |code| part_bytes_max(code, holders().map(|it| it.capacity_bytes));
+            let parts = code.map_or(1, |code| group_count(code, group.size.0, part_bytes(code)));
+            let (count, code) = (group.count.saturating_mul(parts), code.unwrap_or(Code::NONE));
+            pins = pins.saturating_add(count);
+            if pins > PINS_MAX {
+                return Err(Mistake::at(
+                    group.line,
+                    format!("there are more than {PINS_MAX} pins and groups of parts"),
+                ));
+            }
+            let (needed, replicas) =
+                (code.data(), group.replicas.map_or(code.shards(), usize::from));
+            let size_bytes = group.size.0.div_ceil(parts * needed as u64);
+            Ok(Self { line: group.line, count, size_bytes, replicas, needed })
+        };
+        groups.iter().map(batch).collect()
     }
 
     fn stored_bytes(&self) -> f64 {
@@ -42,8 +65,13 @@ impl Batch {
     }
 }
 
-/// A pin's size, and its numbers of lost and of surviving holders. Which of the lost members held it makes no difference.
-type Class = (u64, usize, usize);
+/// A pin's size, and its numbers of lost, surviving and needed holders. Which of the lost members held it makes no difference.
+type Class = (u64, usize, usize, usize);
+
+/// Shards never share a failure domain.
+fn choose(fleet: &Fleet<'_>, wish: &Wish<'_>, needed: usize) -> Vec<NodeId> {
+    if needed > 1 { fleet.choose_apart(wish) } else { fleet.choose(wish) }.holders
+}
 
 /// Where the replicas are.
 #[derive(Default)]
@@ -97,18 +125,25 @@ pub(super) fn place(cluster: &Cluster, batches: &[Batch], limit: u64) -> Result<
         let load = |node: NodeId| loads.get(&node).copied().unwrap_or(0);
         let mut fleet = Fleet::with_loads(cluster.state(), load);
         for &(at, count) in chunk {
-            let Batch { line, size_bytes, replicas: copies, .. } = batches[at];
+            let Batch { line, size_bytes, replicas: copies, needed, .. } = batches[at];
             let (number, bytes) = (layout.pins.len(), count * size_bytes);
             let (cid, constraint) = (&cid_of(number), Constraint::ANYWHERE);
             let wish =
                 Wish { cid, size_bytes: None, copies, beside: &nobody, avoid: &nobody, constraint };
             let is_full = |node: &NodeId| layout.free_bytes(cluster, *node) < bytes;
-            let mut holders = fleet.choose(&wish).holders;
+            let mut holders = choose(&fleet, &wish, needed);
+            if needed > 1 && holders.len() < copies {
+                let message = format!(
+                    "this erasure code needs {copies} failure domains, but there are only {}",
+                    holders.len()
+                );
+                return Err(Mistake::at(line, message));
+            }
             if holders.iter().any(is_full) {
                 let full = cluster.machines().iter().map(|it| it.node).filter(is_full).collect();
-                holders = fleet.choose(&Wish { avoid: &full, ..wish }).holders;
+                holders = choose(&fleet, &Wish { avoid: &full, ..wish }, needed);
             }
-            if holders.is_empty() {
+            if holders.len() < needed {
                 let message = format!(
                     "no member that may hold replicas has space for some of these pins of {}; add \
                      members or capacity",
@@ -124,7 +159,7 @@ pub(super) fn place(cluster: &Cluster, batches: &[Batch], limit: u64) -> Result<
             if holders.len() < copies {
                 layout.under_replicated_pins += count;
             }
-            layout.pins.push(Pin { number, count, size_bytes, holders });
+            layout.pins.push(Pin { number, count, size_bytes, holders, needed });
         }
     }
     Ok(layout)
@@ -143,11 +178,11 @@ pub(super) fn resample(
     let mut classes: BTreeMap<Class, (Batch, BTreeSet<NodeId>)> = BTreeMap::new();
     for pin in pins {
         let gone = || pin.holders.iter().copied().filter(|node| lost.contains(node));
-        let (size_bytes, lost_count) = (pin.size_bytes, gone().count());
+        let (Pin { size_bytes, needed, .. }, lost_count) = (pin.clone(), gone().count());
         let surviving = pin.holders.len() - lost_count;
-        if lost_count > 0 && surviving > 0 {
-            let empty = Batch { line: 0, count: 0, size_bytes, replicas: lost_count };
-            let class = classes.entry((size_bytes, lost_count, surviving));
+        if lost_count > 0 && surviving >= needed {
+            let empty = Batch { line: 0, count: 0, size_bytes, replicas: lost_count, needed };
+            let class = classes.entry((size_bytes, lost_count, surviving, needed));
             class.or_insert_with(|| (empty, gone().collect())).0.count += pin.count;
         }
     }
@@ -156,12 +191,12 @@ pub(super) fn resample(
     let fleet = Fleet::of(cluster.state());
     let drawn = sample(&batches, limit).into_iter().enumerate();
     let pins = drawn.map(|(number, (at, count))| {
-        let ((size_bytes, _, copies), (_, beside)) = &classes[at];
+        let ((size_bytes, _, copies, needed), (_, beside)) = &classes[at];
         let (cid, constraint) = (&cid_of(number), Constraint::ANYWHERE);
         let wish = Wish { cid, size_bytes: None, copies: *copies, beside, avoid: lost, constraint };
-        let mut holders = fleet.choose(&wish).holders;
+        let mut holders = choose(&fleet, &wish, *needed);
         holders.extend(beside);
-        Pin { number, count, size_bytes: *size_bytes, holders }
+        Pin { number, count, size_bytes: *size_bytes, holders, needed: *needed }
     });
     pins.collect()
 }

@@ -24,7 +24,8 @@ pub(super) fn lose(
     lost: &BTreeSet<NodeId>,
 ) -> Result<Loss, Mistake> {
     let Model { description, cluster, layout, .. } = model;
-    let is_lost = |pin: &&Pin| pin.holders.iter().all(|node| lost.contains(node));
+    let is_lost =
+        |pin: &&Pin| pin.holders.iter().filter(|node| !lost.contains(node)).count() < pin.needed;
     let resampled =
         model.is_sampled.then(|| resample(cluster, &layout.pins, lost, description.sample()));
     let pins = resampled.as_deref().unwrap_or(&layout.pins);
@@ -67,7 +68,12 @@ pub(super) fn lose(
         time_ms: (!transfers.is_empty())
             .then(|| duration_ms(cluster, &transfers, pacing).saturating_add(detection_ms)),
         lost_pins: layout.pins.iter().filter(is_lost).map(|pin| pin.count).sum(),
-        lost_bytes: layout.pins.iter().filter(is_lost).map(Pin::bytes).sum(),
+        lost_bytes: layout
+            .pins
+            .iter()
+            .filter(is_lost)
+            .map(|pin| pin.bytes() * pin.needed as u64)
+            .sum(),
         pins_without_space: without_space,
         pins_without_members: without_members,
         loses_quorum: lost_masters * 2 >= masters().count(),
@@ -127,12 +133,20 @@ impl Repair<'_> {
     /// Reports for the members that the last entry has assigned a pin to.
     fn fetch(&mut self, cid: &Cid, assigned: &[NodeId]) -> Result<(), Mistake> {
         let (pin, granted) = (&self.pins[number_of(cid)], self.cluster.state().index());
-        let mut targets = Vec::new();
+        let (mut targets, mut beside) =
+            (Vec::new(), self.cluster.state().pins()[cid].read().pinned_on().collect::<Vec<_>>());
+        beside.retain(|node| !self.lost.contains(node));
         for &node in assigned {
+            let state = self.cluster.state();
+            let is_taken = pin.needed > 1
+                && beside.iter().any(|it| state.domain_of(*it) == state.domain_of(node));
             let used_bytes = self.used_bytes.entry(node).or_default();
-            let state = if *used_bytes + pin.bytes() <= self.cluster.machine(node).capacity_bytes {
+            let state = if is_taken {
+                ReplicaState::failed("its failure domain has another shard")
+            } else if *used_bytes + pin.bytes() <= self.cluster.machine(node).capacity_bytes {
                 *used_bytes += pin.bytes();
                 targets.push(node);
+                beside.push(node);
                 ReplicaState::Pinned
             } else {
                 self.refused.insert(pin.number);
@@ -146,7 +160,13 @@ impl Repair<'_> {
             let sources =
                 pin.holders.iter().copied().filter(|node| !self.lost.contains(node)).collect();
             let (count, size_bytes) = (pin.count, pin.size_bytes);
-            self.transfers.push(Transfer { count, size_bytes, sources, targets });
+            self.transfers.push(Transfer {
+                count,
+                size_bytes,
+                sources,
+                targets,
+                reads: pin.needed as u64,
+            });
         }
         Ok(())
     }

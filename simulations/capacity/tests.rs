@@ -50,6 +50,27 @@ fn the_only_member_on_a_second_host_holds_every_pin() {
 }
 
 #[test]
+fn a_shard_is_rebuilt_from_k_others_and_only_in_a_free_domain() {
+    let zones = ["{count: 2, name: a, zone: a, bandwidth: 1GB}", "{count: 2, bandwidth: 1GB}"];
+    let questions = "questions: [{lose_member: a-1}, {lose_zone: a}]";
+    let answers = answers(&zones, "{count: 1, size: 1GiB, erasure: 2+1}", questions);
+    assert_eq!((answers.pins, answers.content_bytes, answers.stored_bytes), (32, 1 << 30, 3 << 29));
+    let [member, zone] = &answers.losses[..] else { panic!() };
+    assert!(member.held_bytes > 0 && member.moved_bytes == 2 * member.held_bytes);
+    assert_eq!((zone.lost_pins, zone.moved_bytes, zone.pins_without_members), (0, 0, 32));
+}
+
+#[test]
+fn only_a_spread_pin_may_be_larger_than_a_worker() {
+    let workers = ["{count: 8, capacity: 1GiB, bandwidth: 1GB}"];
+    let stored =
+        |pins| plan(&parse(&text(&workers, pins, "")).unwrap()).map(|it| it.stored_bytes).ok();
+    assert_eq!(stored("{count: 1, size: 2GiB, replicas: 2}"), None);
+    assert_eq!(stored("{count: 1, size: 2GiB, replicas: 2, spread: true}"), Some(4 << 30));
+    assert_eq!(stored("{count: 1, size: 2GiB, erasure: 8+2}"), None);
+}
+
+#[test]
 fn pins_that_do_not_fit_stay_unrepaired() {
     let pins = "{count: 100, size: 10MB, replicas: 2}";
     let loss = repair_onto_spare("bandwidth: 1GB", "bandwidth: 10MB, capacity: 305MB", pins);
@@ -136,6 +157,7 @@ fn only_so_many_pins_are_copied_at_once_until_their_slots_expire() {
     let description = parse(&text(&["{count: 4, bandwidth: 1MB}"], "", "")).unwrap();
     let (cluster, _) = check(&description).unwrap();
     let transfers = [(2, 3), (4, 5)].map(|(from, to)| transfer::Transfer {
+        reads: 1,
         count: 1,
         size_bytes: 10 * MB,
         sources: vec![NodeId(from)],
@@ -191,7 +213,7 @@ fn the_output_of_cluster_describe_is_read_as_yaml_and_as_json() {
         .collect();
     assert_eq!(names, [("null", ""), ("007", "1e3"), ("n1", "no"), ("1.10", "01")]);
     let answers = plan(&description).unwrap();
-    assert_eq!((answers.pins, answers.stored_bytes, answers.notes.len()), (307, 900 * MB, 5));
+    assert_eq!((answers.pins, answers.stored_bytes, answers.notes.len()), (312, 930 * MB, 5));
     assert_eq!(answers.losses[0].detection_ms, 11_500);
     let json = input::parse::<serde_json::Value>(yaml).unwrap();
     assert_eq!(plan(&parse(&format!("{json:#}")).unwrap()).unwrap(), answers);

@@ -17,6 +17,8 @@ pub(super) struct Transfer {
     pub(super) sources: Vec<NodeId>,
     /// Each receives all of it.
     pub(super) targets: Vec<NodeId>,
+    /// How many times its size a target reads, which is K to rebuild a shard.
+    pub(super) reads: u64,
 }
 
 impl Transfer {
@@ -25,7 +27,7 @@ impl Transfer {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.replicas() * self.size_bytes
+        (self.replicas() * self.size_bytes).saturating_mul(self.reads)
     }
 }
 
@@ -77,7 +79,7 @@ pub(super) fn duration_ms(cluster: &Cluster, transfers: &[Transfer], pacing: Pac
 
 /// Queues one pin at its sources and targets, and returns when it is complete.
 fn copy(cluster: &Cluster, busy: &mut [Busy], transfer: &Transfer, start_s: f64) -> f64 {
-    let bytes = transfer.size_bytes as f64;
+    let bytes = transfer.size_bytes as f64 * transfer.reads as f64;
     let sent_bytes = bytes * transfer.targets.len() as f64 / transfer.sources.len() as f64;
     let mut end_s = start_s;
     for node in &transfer.sources {

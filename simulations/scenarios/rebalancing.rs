@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api;
+use ipfs_kit_core::layout::Code;
 use ipfs_kit_core::ops::{
     ClusterConfigSet, ClusterRebalancePlan, ClusterRebalanceStart, ClusterRebalanceStatus,
     ClusterRebalanceStop, ConfigSetRequest, Nothing, Operation,
@@ -54,8 +55,15 @@ impl Balancer {
     async fn configure(&mut self) {
         let bandwidth = self.rng.chance(700).then_some(8u64 << 20);
         let auto = Some(self.rng.within(0..=1));
-        let values = [(Key::RebalanceAuto, auto), (Key::RebalanceBandwidth, bandwidth)]
-            .map(|(key, value)| (key.info().name.to_owned(), key.info().show(value)));
+        let code = Code::new(2, 1).ok().filter(|_| self.rng.chance(300)).map(Code::to_number);
+        let values = [
+            (Key::RebalanceAuto, auto),
+            (Key::RebalanceBandwidth, bandwidth),
+            (Key::ErasureCode, code),
+            (Key::ErasureAfter, Some(4_000)),
+            (Key::ErasureSize, Some(0)),
+        ]
+        .map(|(key, value)| (key.info().name.to_owned(), key.info().show(value)));
         let request = ConfigSetRequest { values: values.into(), base: None };
         self.operate::<ClusterConfigSet>(request).await;
     }

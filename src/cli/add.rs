@@ -11,7 +11,8 @@ use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::walk::{Hidden, Preserve, Survey, Walk};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{AddEvent, AddOptions, Added};
+use ipfs_kit_core::ops::{AddEvent, AddOptions, Added, Nothing, StoreStat};
+use ipfs_kit_core::replicas::groups::SPREAD_BYTES_MIN;
 use serde::Serialize;
 use serde_json::json;
 
@@ -62,7 +63,14 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: AddArgs) -> VerbResul
         Ok(ignored::leave_out(walk, &rules, rules_file.as_deref())?.preserving(preserve))
     })
     .await?;
-    let options = options(&session.client, &args, walk.default_name()).await?;
+    let mut options = options(&session.client, &args, walk.default_name()).await?;
+    // Only where it matters, because earlier releases refuse this option.
+    if survey.bytes > SPREAD_BYTES_MIN && !args.only_hash {
+        let store = session.client.run::<StoreStat>(&Nothing {}).await;
+        options.size_bytes = store
+            .is_ok_and(|it| it.max_bytes.is_some_and(|max| survey.bytes > max))
+            .then_some(survey.bytes);
+    }
     let added = upload(session, Upload::Walk(walk, survey.bytes), &options).await?;
     finish(session, &args, &added, &options, &survey)
 }

@@ -116,7 +116,7 @@ fn pins(pins: &DescribedPins) -> Mapping {
     vec![
         ("count", json!(pins.count)),
         ("size", size(pins.size_bytes)),
-        ("replicas", json!(pins.replicas)),
+        pins.erasure.map_or(("replicas", json!(pins.replicas)), |code| ("erasure", json!(code))),
     ]
 }
 
@@ -128,10 +128,6 @@ fn notes(cluster: &ClusterDescription) -> Vec<String> {
         (unmeasured as u64, "Members that have not reported a capacity, and count as unlimited"),
         (cluster.unsized_pins, "Pins of unknown size, which count as 1 MiB each"),
         (cluster.constrained_pins, "Pins whose placement constraints were left out"),
-        (
-            cluster.shards,
-            "Shards, which count as pins with one replica, and so as lost although they are rebuilt",
-        ),
     ];
     let counted = counts.into_iter().filter(|(count, _)| *count > 0);
     let counted = counted.map(|(count, what)| format!("{what}: {count}."));

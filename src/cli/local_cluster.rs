@@ -90,6 +90,8 @@ pub struct LocalCluster {
     nodes: Vec<LocalNode>,
     extra: Vec<Flag>,
     variables: Vec<(&'static str, String)>,
+    /// Whether each node made from now on has a zone of its own.
+    pub has_zones: bool,
 }
 
 impl LocalCluster {
@@ -106,7 +108,7 @@ impl LocalCluster {
             CliError::new(Code::Io, "can't create a temporary directory").because(&error)
         })?;
         let (nodes, extra, variables) = (Vec::new(), Vec::new(), Vec::new());
-        Ok(Self { base: Some(base), program, addresses, nodes, extra, variables })
+        Ok(Self { base: Some(base), program, addresses, nodes, extra, variables, has_zones: false })
     }
 
     /// Settings for every node made from now on.
@@ -210,6 +212,7 @@ impl LocalCluster {
             ("pins.replicas_max", "2".to_owned()),
             ("storage.max", "20GiB".to_owned()),
         ];
+        set.extend(self.has_zones.then(|| ("zone", name.to_owned())));
         if timing == Timing::Brisk {
             set.extend([
                 ("cluster.heartbeat", "200ms".to_owned()),

@@ -8,7 +8,7 @@ use ipfs_kit_client::{Client, Error};
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::layout::LAYOUT_KEY;
+use ipfs_kit_core::layout::{LAYOUT_KEY, WHOLE};
 use ipfs_kit_core::ops::{
     CidRequest, LayoutState, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest,
     PinClaims, PinClaimsRequest, PinInfo, PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage,
@@ -28,6 +28,7 @@ use super::session::{Session, to_value};
 use columns::{FIELDS, LIST};
 
 pub(crate) mod columns;
+mod damage;
 mod progress;
 pub(crate) mod remotes;
 
@@ -63,6 +64,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
             session.print(&adopted, ADOPTED, "/index")?;
             Ok(Done::Fully)
         }
+        PinCommand::Damage { cid } => damage::list(session, &cid).await,
         PinCommand::Explain { cid } => super::rebalance::explain(session, &cid).await,
         PinCommand::Follows => super::follows::list(session).await,
         PinCommand::Unfollow(args) => super::follows::unfollow(session, args).await,
@@ -169,6 +171,7 @@ pub(super) fn report_dropped<W: Write>(session: &Session<W>, cid: &Cid, dropped:
 async fn set<W: Write>(session: &mut Session<W>, args: PinSetArgs) -> VerbResult {
     let (cid, named) = super::names::pin(&session.client, &args.cid).await?;
     let constraint = super::names::constraint(&session.client, &args.place).await?;
+    let whole = args.whole.then(|| (LAYOUT_KEY.to_owned(), WHOLE.to_owned()));
     let request = PinSetRequest {
         cid,
         name: args.name.or(named),
@@ -176,8 +179,8 @@ async fn set<W: Write>(session: &mut Session<W>, args: PinSetArgs) -> VerbResult
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),
         no_expire: args.no_expire,
-        metadata: metadata(args.metadata.pairs())?,
-        unset: args.unset.into_iter().chain(args.whole.then(|| LAYOUT_KEY.to_owned())).collect(),
+        metadata: metadata(args.metadata.pairs().into_iter().chain(whole).collect())?,
+        unset: args.unset,
         constraint: (args.anywhere || !constraint.is_anywhere()).then_some(constraint),
     };
     let info = session.client.run::<PinSet>(&request).await?;

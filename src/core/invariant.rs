@@ -102,8 +102,11 @@ pub fn check_rest(state: &ClusterState) -> Found {
     let takes_more = |member: &&Member| stays(member) && member.cordon().is_none();
     let capacity = members.values().filter(takes_more).count();
     // A build that has too few members leaves its parts as they are.
-    let unbuilt = state.layouts().iter().filter(|(_, it)| !it.is_complete());
-    let unbuilt = BTreeSet::from_iter(unbuilt.flat_map(|(_, it)| it.parts()));
+    let parts = |is_complete: bool| {
+        let layouts = state.layouts().iter().filter(|(_, it)| it.is_complete() == is_complete);
+        BTreeSet::from_iter(layouts.flat_map(|(_, it)| it.parts()))
+    };
+    let unbuilt = &parts(false) - &parts(true);
     for (cid, pin) in state.pins().iter().filter(|(cid, _)| !unbuilt.contains(cid)) {
         let pin = pin.read();
         if state.awaits_layout(&pin.spec) {

@@ -60,6 +60,10 @@ pub enum LayoutOp {
     Recover(LayoutId, LayoutContent),
     /// Assigns parts that lack replicas to a member that has them from before a restore.
     Hold(NodeId, Vec<Cid>),
+    /// Gives a root's claims an automatic layout, if the pin still has this revision.
+    Convert(Cid, u64, Code),
+    /// As `Fail`, and frees the parts so far.
+    Discard(LayoutId, String),
 }
 
 impl LayoutOp {
@@ -69,7 +73,8 @@ impl LayoutOp {
             Self::Renew(id, _) => format!("renew layout {}", id.0),
             Self::Add(id, group) => format!("add {} parts to layout {}", group.parts.len(), id.0),
             Self::Complete(id, content) => format!("layout {} keeps {}", id.0, content.root),
-            Self::Fail(id, _) => format!("layout {} has failed", id.0),
+            Self::Convert(root, _, code) => format!("convert {root} to {code}"),
+            Self::Fail(id, _) | Self::Discard(id, _) => format!("layout {} has failed", id.0),
             Self::Retry(id) => format!("build layout {} again", id.0),
             Self::Release(root, _) => format!("release the former layout of {root}"),
             Self::Recover(_, content) => format!("recover a layout of {}", content.root),
@@ -139,8 +144,8 @@ pub struct Layouts {
     rows: BTreeMap<LayoutId, Arc<Layout>>,
     by_root: BTreeSet<(Cid, LayoutId)>,
     deadlines: BTreeSet<(u64, LayoutId)>,
-    /// For each part of an erasure-coded layout: its group, and how many layouts have that.
-    coded: BTreeMap<Cid, (Arc<[Cid]>, u32)>,
+    /// For each part of an erasure-coded layout: its group, how many layouts have that, and their code.
+    coded: BTreeMap<Cid, (Arc<[Cid]>, u32, Code)>,
     /// The slots of each layout's parts.
     pub(crate) slots: BTreeMap<LayoutId, RoaringBitmap>,
     /// The roots whose claims the current command has changed.
@@ -191,7 +196,12 @@ impl Layouts {
 
     /// The group of a part whose holders must be in distinct failure domains.
     pub fn coded_group(&self, part: &Cid) -> Option<&[Cid]> {
-        self.coded.get(part).map(|(group, _)| &**group)
+        self.coded.get(part).map(|(group, ..)| &**group)
+    }
+
+    /// [`Code::NONE`] unless it is a part of an erasure-coded layout.
+    pub fn code_of(&self, part: &Cid) -> Code {
+        self.coded.get(part).map_or(Code::NONE, |it| it.2)
     }
 
     pub fn next_deadline(&self) -> Option<(u64, LayoutId)> {
@@ -227,10 +237,10 @@ impl Layouts {
     }
 
     pub(crate) fn push_group(&mut self, id: LayoutId, group: Vec<Cid>) {
-        if self.get(id).is_some_and(|it| it.scheme.code.is_erasure()) {
+        if let Some(code) = self.get(id).map(|it| it.scheme.code).filter(|it| it.is_erasure()) {
             let shared = Arc::<[Cid]>::from(&group[..]);
             for part in &group {
-                self.coded.entry(part.clone()).or_insert((Arc::clone(&shared), 0)).1 += 1;
+                self.coded.entry(part.clone()).or_insert((Arc::clone(&shared), 0, code)).1 += 1;
             }
         }
         self.edit(id, |layout| layout.groups.push(group));
@@ -241,7 +251,7 @@ impl Layouts {
         let group = layout.groups.pop()?;
         for part in group.iter().filter(|_| layout.scheme.code.is_erasure()) {
             match self.coded.get_mut(part) {
-                Some((_, layouts @ 2..)) => *layouts -= 1,
+                Some((_, layouts @ 2.., _)) => *layouts -= 1,
                 _ => drop(self.coded.remove(part)),
             }
         }

@@ -12,6 +12,7 @@ use ipfs_kit_actors::content::leases::{
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, ParsedCid};
+use ipfs_kit_core::layout;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::LayoutPlan;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinAddRequest, PinInfo, PinsStatusRequest};
@@ -24,7 +25,7 @@ use crate::audiences::grant;
 use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
 use crate::importing::run_import;
-use crate::layouts::import::{give_up, import_into_parts, streamed_code};
+use crate::layouts::import::{begin_layout, give_up, import_into_parts};
 use crate::pin_spec::check_has_members;
 use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
@@ -45,13 +46,12 @@ pub async fn add(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Added, Failure> {
-    if let Some(code) = streamed_code(ctx, &options) {
-        let (import, _flight) = prepare(ctx, source, &options, &events, caller).await?;
-        let (imported, plan) =
-            Box::pin(import_into_parts(ctx, import, code, &options, caller)).await?;
+    let (import, flight) = prepare(ctx, source, &options, &events, caller).await?;
+    if let Some(plan) = Box::pin(begin_layout(ctx, &options)).await? {
+        let imported = Box::pin(import_into_parts(ctx, import, &plan, caller)).await?;
         return keep_parts(ctx, &imported, &plan, &options, &events, caller).await;
     }
-    let (imported, flight) = import(ctx, source, &options, &events, caller).await?;
+    let imported = run_import(ctx, import).await?;
     if options.only_hash {
         return Ok(added(&imported, &Kept::default()));
     }
@@ -161,6 +161,9 @@ async fn keep_parts(
 ) -> Result<Added, Failure> {
     let mut wish =
         PinAddRequest { origin: Some(ctx.cluster.node), ..pin_of(ctx, imported, options) };
+    if layout::Code::of(&wish.metadata).is_none() {
+        wish.metadata.insert(layout::AUTO_KEY.to_owned(), scheme.code.to_string());
+    }
     if !scheme.code.is_erasure() {
         // The defaults may have changed since the import began.
         (wish.replicas_min, wish.replicas_max) = (Some(scheme.replicas.0), Some(scheme.replicas.1));

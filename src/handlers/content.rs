@@ -178,7 +178,7 @@ pub(crate) fn stored_for(ctx: &Context, blocks: &Blocks) -> Stored {
 }
 
 /// Where the blocks below a root come from, as far as the caller may read them. They are asked for by public CIDs.
-pub(crate) async fn blocks_of(ctx: &Context, root: Cid, caller: Caller) -> Blocks {
+pub async fn blocks_of(ctx: &Context, root: Cid, caller: Caller) -> Blocks {
     let access = access(ctx, &root, caller);
     let root = root.for_audience(access.audience());
     ctx.note_read(&root.to_cid());

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout;
 use ipfs_kit_core::member::{HoldChoice, Liveness, Member, Role};
 use ipfs_kit_core::ops::{
     self, ClusterDescription, DescribedMember, DescribedPins, Handles, Nothing,
@@ -20,14 +21,15 @@ use crate::{Caller, Context, failure};
 /// How long counting may take, which leaves time to forward the response.
 const COUNT_WITHIN: Duration = Duration::from_secs(12);
 
+type Bucket = (Option<layout::Code>, u16, Option<u32>);
+
 /// The pins that were counted so far.
 #[derive(Default)]
 struct Histogram {
-    /// The number of pins and their bytes, by replicas and the binary logarithm of the size.
-    buckets: BTreeMap<(u16, Option<u32>), (u64, u128)>,
+    /// The number of pins and their bytes, by erasure code, replicas and the binary logarithm of the size.
+    buckets: BTreeMap<Bucket, (u64, u128)>,
     unsized_pins: u64,
     constrained_pins: u64,
-    shards: u64,
     after: Option<Cid>,
 }
 
@@ -37,25 +39,32 @@ impl Histogram {
         let (after, mut seen) = (self.after.clone(), 0);
         for pin in state.pins_after(after.as_ref()).take(SLICE) {
             let pin = pin.read();
+            (self.after, seen) = (Some(pin.spec.cid.clone()), seen + 1);
+            // The first shard stands for its group.
+            let group = state.layouts().coded_group(&pin.spec.cid).filter(|it| it.len() > 1);
+            if group.is_some_and(|it| it[0] != pin.spec.cid) {
+                continue;
+            }
+            let code = group.map(|_| state.layouts().code_of(&pin.spec.cid));
             let known = state.replica_bytes(&pin.spec);
-            let size_bytes = known.unwrap_or(ASSUMED_BYTES);
-            let key = (pin.spec.replicas_max, size_bytes.checked_ilog2());
+            let size_bytes = known
+                .unwrap_or(ASSUMED_BYTES)
+                .saturating_mul(code.map_or(1, |it| it.data() as u64));
+            let key = (code, pin.spec.replicas_max, size_bytes.checked_ilog2());
             let (count, bytes) = self.buckets.entry(key).or_default();
             *count += 1;
             *bytes += u128::from(size_bytes);
             self.unsized_pins += u64::from(known.is_none());
             self.constrained_pins += u64::from(!state.placements(&pin).is_empty());
-            self.shards += u64::from(state.is_shard(&pin.spec.cid));
-            self.after = Some(pin.spec.cid);
-            seen += 1;
         }
         seen < SLICE
     }
 
     fn groups(&self) -> Vec<DescribedPins> {
         // Archived pins take no space on the members, and a scenario cannot have 0 replicas.
-        let held = self.buckets.iter().filter(|((replicas, _), _)| *replicas > 0);
-        let groups = held.map(|((replicas, _), (count, bytes))| DescribedPins {
+        let held = self.buckets.iter().filter(|((_, replicas, _), _)| *replicas > 0);
+        let groups = held.map(|((erasure, replicas, _), (count, bytes))| DescribedPins {
+            erasure: *erasure,
             count: *count,
             size_bytes: u64::try_from(bytes / u128::from(*count)).unwrap_or(u64::MAX),
             replicas: *replicas,
@@ -121,7 +130,6 @@ impl Handles<ops::ClusterDescribe, Caller> for Context {
             pins: histogram.groups(),
             unsized_pins: histogram.unsized_pins,
             constrained_pins: histogram.constrained_pins,
-            shards: histogram.shards,
         })
     }
 }

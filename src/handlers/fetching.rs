@@ -89,7 +89,7 @@ async fn bring(ctx: &Context, root: &Cid, origins: Vec<String>) -> Result<Missed
     let progress = &outside.fetches.start(root, FetchSource::Outside);
     let to = Destination { blocks, executor: &**executor, progress };
     let (_, missed) =
-        outside.bring(&root, &root, origins, to).await.map_err(|error| match error {
+        outside.bring(&root, &root, origins, to, None).await.map_err(|error| match error {
             TransferError::Store { full: true, reason } => {
                 failure(Code::Full, reason).hint(DISK_FULL)
             }

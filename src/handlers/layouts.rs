@@ -20,13 +20,13 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::query;
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::replicas::groups::{check_scheme, part_bytes_max, place_group};
+use ipfs_kit_core::replicas::groups::{Fit, check_scheme, fit, part_bytes_max, place_group};
 use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 
 use crate::pin_spec::{shortage_failure, wanted_replicas};
 use crate::pins::passed_over;
-use crate::{Caller, Context};
+use crate::{Caller, Context, failure};
 
 /// Whether a block may be in a part, as far as this node knows.
 pub fn has_layouts(ctx: &Context) -> bool {
@@ -67,12 +67,26 @@ impl Handles<ops::LayoutBegin, Caller> for Context {
         request: LayoutBeginRequest,
         caller: Caller,
     ) -> Result<LayoutPlan, Failure> {
-        let LayoutBeginRequest { id, code, replicas_min, replicas_max, constraint, ttl_ms } =
-            request;
+        let LayoutBeginRequest {
+            id,
+            code,
+            replicas_min,
+            replicas_max,
+            constraint,
+            ttl_ms,
+            size_bytes,
+        } = request;
         let plan = self.consensus().state.read(|state| {
             let replicas = wanted_replicas(self, state, (replicas_min, replicas_max), &constraint);
             let scheme = Scheme::new(code, replicas, constraint);
             check_scheme(state, &scheme).map_err(shortage_failure)?;
+            let usage = free_space::usage(&self.cluster.heard);
+            let room = |node| Some(usage.get(&node)?.max_bytes);
+            if size_bytes
+                .is_some_and(|it| fit(state, &Fleet::of(state), &scheme, it, room) == Fit::Neither)
+            {
+                return Err(failure(Code::Full, "the members cannot hold this content".into()));
+            }
             Ok::<_, Failure>(plan_for(self, state, id, scheme, caller.member))
         })?;
         self.submit_to_see(LayoutOp::Begin(id, plan.scheme.clone(), ttl_ms).into(), caller).await?;

@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
+use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::layout::{self, Scheme};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
-use ipfs_kit_core::pin::{PinSpec, direct};
+use ipfs_kit_core::pin::{PinSpec, SharedPin, direct};
+use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::remote::marks;
-use ipfs_kit_core::replicas::groups::{Shortage, check_scheme};
-use ipfs_kit_core::replicas::placement::capacity;
+use ipfs_kit_core::replicas::groups::{Fit, SPREAD_BYTES_MIN, Shortage, check_scheme, fit};
+use ipfs_kit_core::replicas::placement::{Fleet, capacity};
 use ipfs_kit_core::setting::config::Config;
 use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};
 
@@ -112,6 +115,48 @@ fn check_layout(
     match exists || marks::is_archived(&spec.metadata) {
         true => Ok(()),
         false => check_scheme(state, &scheme).map_err(shortage_failure),
+    }
+}
+
+/// Gives a claim that names no layout the one that its root has or needs.
+pub(crate) fn choose_layout(
+    (state, fleet): (&ClusterState, &Fleet<'_>),
+    usage: &BTreeMap<NodeId, Usage>,
+    source: Source,
+    spec: &mut PinSpec,
+    constraint: &Constraint,
+) {
+    let is_decided =
+        [layout::LAYOUT_KEY, layout::AUTO_KEY].iter().any(|key| spec.metadata.contains_key(*key));
+    // A recovered replica may be all that is left, whatever layouts the backup has.
+    if is_decided
+        || source == Source::Recovered
+        || spec.replicas_max == 0
+        || direct::is_direct(&spec.metadata)
+        || !state.level().has(Feature::Layouts)
+    {
+        return;
+    }
+    let known = state.pins().get(&spec.cid).map(SharedPin::read);
+    let is_whole = known.as_ref().is_some_and(|it| {
+        !direct::is_shallow(&it.spec.metadata) && it.pinned_on().next().is_some()
+    });
+    let is_too_large =
+        known.and_then(|it| it.spec.size_bytes).max(spec.size_bytes).is_some_and(|bytes| {
+            let scheme = || {
+                Scheme::new(
+                    layout::Code::NONE,
+                    (spec.replicas_min, spec.replicas_max),
+                    constraint.clone(),
+                )
+            };
+            !is_whole
+                && bytes > SPREAD_BYTES_MIN
+                && fit(state, fleet, &scheme(), bytes, |node| Some(usage.get(&node)?.max_bytes))
+                    == Fit::Spread
+        });
+    if let Some(code) = state.automatic_code(&spec.cid, spec.replicas_max, is_too_large) {
+        spec.metadata.insert(layout::AUTO_KEY.to_owned(), code.to_string());
     }
 }
 

@@ -38,7 +38,7 @@ use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
 use crate::deny::check_not_denied;
-use crate::pin_spec::wanted;
+use crate::pin_spec::{choose_layout, wanted};
 use crate::private::pins::{is_still_public, relate};
 use crate::quotas::{limiting_leecher, measure_for_caller};
 use crate::reach::ask_member;
@@ -128,7 +128,8 @@ pub fn plan_upsert(
     };
     let mut request = with_remotes(state, request, owner)?;
     let (source, replaces) = (request.source, request.replaces.take());
-    let (spec, constraint) = wanted(ctx, request, state, now_ms)?;
+    let (mut spec, constraint) = wanted(ctx, request, state, now_ms)?;
+    choose_layout((state, fleet), &avoid.usage, source, &mut spec, &constraint);
     check_leecher_limits(state, leecher, &spec)?;
     Ok(Upsert { source, claim: place(state, fleet, spec, constraint, avoid)?, replaces })
 }

@@ -14,6 +14,10 @@ use crate::constraint::Constraint;
 
 /// The metadata key of a claim's [`Code`].
 pub const LAYOUT_KEY: &str = "ipfs-kit.layout";
+/// The value of [`LAYOUT_KEY`] that asks for whole replicas, and so declines an automatic layout.
+pub const WHOLE: &str = "whole";
+/// The key of the [`Code`] that the cluster has chosen for a claim without [`LAYOUT_KEY`].
+pub const AUTO_KEY: &str = "ipfs-kit.auto-layout";
 /// The key of a pin whose replicas keep only the root block, because layouts keep the content. No claim has it.
 pub const SPLIT_KEY: &str = "ipfs-kit.split";
 
@@ -45,7 +49,7 @@ impl Code {
 
     /// What a claim with this metadata asks for.
     pub fn of(metadata: &Metadata) -> Option<Self> {
-        metadata.get(LAYOUT_KEY)?.parse().ok()
+        metadata.get(LAYOUT_KEY).or_else(|| metadata.get(AUTO_KEY))?.parse().ok()
     }
 
     pub fn data(self) -> usize {
@@ -62,6 +66,21 @@ impl Code {
 
     pub fn is_erasure(self) -> bool {
         self.parity > 0
+    }
+
+    /// Whether it survives as many failures as so many replicas.
+    pub fn can_replace(self, replicas: u16) -> bool {
+        !self.is_erasure() || replicas <= u16::from(self.parity) + 1
+    }
+
+    /// The inverse of [`Code::to_number`], for an erasure code.
+    pub fn from_number(number: u64) -> Option<Self> {
+        let [data, parity] = u16::try_from(number).ok()?.to_be_bytes();
+        Self::new(data, parity).ok()
+    }
+
+    pub fn to_number(self) -> u64 {
+        u16::from_be_bytes(self.to_bytes()).into()
     }
 
     pub fn to_bytes(self) -> [u8; 2] {

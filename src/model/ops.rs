@@ -113,9 +113,10 @@ pub use keys::{
     KeyRenamed, KeyRequest,
 };
 pub use layouts::{
-    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutContent, LayoutManifest, LayoutPlan,
-    LayoutRecoverRequest, LayoutStep, LayoutStepRequest, LayoutStepped, OfferedPart, PartHolders,
-    PartLocateRequest, PartLocations, PartOfferRequest, PartPlace, PartsOffered,
+    DamagePage, DamagedPath, LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutContent,
+    LayoutManifest, LayoutPlan, LayoutRecoverRequest, LayoutStep, LayoutStepRequest, LayoutStepped,
+    OfferedPart, PartHolders, PartLocateRequest, PartLocations, PartOfferRequest, PartPlace,
+    PartsOffered, PinDamageRequest,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{

@@ -107,7 +107,7 @@ unary! {
     follows, direct: PinFollowResolve PinFollows;
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
     joining, direct: PinLocalLs PinLocalRm;
-    layouts, direct: LayoutLocate;
+    layouts, direct: LayoutLocate PinDamage;
     layouts, queued: LayoutBuild;
     monitor, direct: Actors ClusterOverview Metrics OverviewOfMaster OverviewReadings PinSummarize Status;
     names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow SiteGateway SiteLs;

@@ -207,9 +207,7 @@ impl RemoteReader for Operations {
         Box::pin(async move {
             let (from_parts, remotes) =
                 (self.layouts.current().blocks(cids, true).await, self.remotes.current());
-            if from_parts.blocks.iter().any(|(cid, _)| Some(cid) == cids.first())
-                || !remotes.has_remotes()
-            {
+            if from_parts.has(cids.first()) || !remotes.has_remotes() {
                 return from_parts;
             }
             FromRemotes { parts: from_parts.parts, ..remotes.remote_blocks(cids).await }
@@ -217,6 +215,14 @@ impl RemoteReader for Operations {
     }
 
     fn private_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
-        Box::pin(blocks_of_pin(&self.ctx, cids))
+        Box::pin(async move {
+            // Only this way tells what members have sent.
+            let from_parts = self.part_blocks(cids).await;
+            if from_parts.has(cids.first()) {
+                from_parts
+            } else {
+                blocks_of_pin(&self.ctx, cids).await
+            }
+        })
     }
 }

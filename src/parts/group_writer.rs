@@ -14,7 +14,22 @@ use crate::{Code, Error, Group, Part};
 
 /// So that a parity part, which can be twice as long, stays below [`BLOCKS_MAX`].
 const PART_BYTES_MAX: u64 = 1 << 30;
+/// The average size of the first parts. Small ones are replicated sooner, and repaired by more members at once.
+pub const FIRST_PART_BYTES: u64 = 16 << 20;
 const GROUPS_PER_SIZE: u64 = 256;
+
+/// About how many groups so much content is cut into.
+pub fn group_count(code: Code, mut bytes: u64, part_bytes_max: u64) -> u64 {
+    let (mut count, mut part_bytes) = (0, FIRST_PART_BYTES.min(part_bytes_max));
+    loop {
+        let needed = bytes.div_ceil(part_bytes * code.data() as u64).max(1);
+        if needed <= GROUPS_PER_SIZE || 2 * part_bytes > part_bytes_max.min(PART_BYTES_MAX) {
+            return count + needed;
+        }
+        bytes -= GROUPS_PER_SIZE * part_bytes * code.data() as u64;
+        (count, part_bytes) = (count + GROUPS_PER_SIZE, 2 * part_bytes);
+    }
+}
 
 pub(crate) struct GroupWriter {
     code: Code,

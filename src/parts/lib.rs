@@ -15,6 +15,7 @@ mod tests;
 
 pub use error::Error;
 pub use group::Group;
+pub use group_writer::{FIRST_PART_BYTES, group_count};
 pub use ipfs_kit_model::layout::Code;
 pub use part::{Entry, Part};
 pub use rebuild::Rebuild;

@@ -1,6 +1,7 @@
 """The cases of layouts.sh."""
 
 import itertools
+import json
 import os
 import sys
 
@@ -56,6 +57,7 @@ def every_pair_of_workers_stops(network):
         error = master.error("cat", large)
         assert "E_UNAVAILABLE" in error and "too many holders" in error, error
         cluster.wait_for_layout(large, "4+2", None)
+        assert [it["path"] for it in master.json("pin", "damage", large, status=4)] == [large]
         wait_for("health is critical", lambda: master.call("cluster.overview")["health"]["level"] == "critical")
     assert digest_of_output(master, "cat", large) == expected["cat", large]
 
@@ -120,8 +122,74 @@ def lost_shards_are_rebuilt(network):
     assert digest_of_output(cluster.master, "cat", cid) == digest
 
 
+def a_damaged_pin_names_its_files(network):
+    cluster, tree = Cluster(network, 4, 32 * MIB, timeout="1s"), small_files(network)
+    (tree / "large").write_bytes(os.urandom(8 * MIB))
+    master, names, partly = cluster.master, ["large", *(f"0/{number}" for number in range(3))], 0
+    for profile in "unixfs-v0-2015", "unixfs-v1-2025":
+        cid = master.add(tree, "--erasure", "2+1", "--profile", profile)
+        cluster.stored_bytes()
+        assert master.json("pin", "damage", cid) == []
+        for pair in itertools.combinations(cluster.workers, 2):
+            with cluster.without(*pair):
+                wait_for("both are away", lambda: cluster.away() == 2)
+                damaged = [it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)]
+                for path in (f"{cid}/{name}" for name in names):
+                    is_named = any(f"{path}/".startswith(f"{it}/") for it in damaged)
+                    assert is_named == (master.run("cat", path, check=False) is None), (path, damaged[:9])
+                partly += len(damaged) > 1
+        master.run("pin", "rm", cid)
+    assert partly
+
+
+def what_fits_no_worker_is_spread(network):
+    (cluster, file, digest), kubo = small_cluster(network), network.kubo()
+    master = cluster.master
+    for _ in range(2):
+        cid = master.add(file, "--replicas", 2)
+        cluster.wait_for_layout(cid, "spread", 1)
+    master.run("pin", "rm", cid)
+    assert_stored(cluster, 0, 0)
+
+    cid = kubo.add(file)
+    master.run("pin", "add", cid, "--replicas", 2, "--origin", kubo.address())
+    cluster.wait_for_layout(cid, "spread", 1)
+    kubo.stop()
+    master.run("pin", "add", cid, "--replicas", 2, "--name", "second", "--wait")
+    assert digest_of_output(master, "cat", cid) == digest
+    assert_stored(cluster, 2, 2.05)
+
+
+def large_pins_are_coded_once_they_have_settled(network):
+    cluster = Cluster(network, 4, 256 * MIB)
+    master, file = cluster.master, network.file(8 * MIB)
+    left = [
+        master.add(network.file(MIB), "--replicas", 2),
+        master.add(network.file(8 * MIB), "--replicas", 3),
+        master.add(network.file(8 * MIB), "--replicas", 2, "--meta", "ipfs-kit.layout=whole"),
+    ]
+    for key, value in ("size_min", "4MiB"), ("after", "1s"), ("code", "2+1"):
+        master.run("cluster", "config", "set", f"erasure.{key}", value)
+    cid = master.add(file, "--replicas", 2)
+    cluster.wait_for_layout(cid, "2+1", 1)
+    master.add(file, "--replicas", 2)
+    assert cluster.pin(cid)["split"] and [cluster.layouts(it) for it in left] == [[], [], []]
+    master.run("pin", "set", cid, "--whole")
+    wait_for("the layout ends", lambda: not cluster.layouts(cid), 120)
+    cluster.wait_for_layout(master.add(network.file(8 * MIB), "--replicas", 2), "2+1", 1)
+    assert not cluster.layouts(cid)
+
+
+def a_build_that_does_not_fit_frees_its_parts(network):
+    cluster, kubo = Cluster(network, 3, 32 * MIB), network.kubo()
+    cid = kubo.add(network.file(100 * MIB))
+    cluster.master.run("pin", "add", cid, "--erasure", "2+1", "--origin", kubo.address())
+    wait_for("the pin fails", lambda: cluster.pin(cid)["status"] == "failed", 300, 0.5)
+    assert [it["parts"] for it in cluster.pin(cid)["layouts"]] == [0]
+
+
 def a_backup_that_lacks_a_pin_is_restored(network):
-    (cluster, file, _), backup = small_cluster(network, 6), network.path()
+    (cluster, file, _), backup = small_cluster(network, 6, timeout="1s"), network.path()
     os.truncate(file, file.stat().st_size // 2)
     first = cluster.master.add(file, *ERASURE)
     cluster.master.run("cluster", "backup", backup)
@@ -136,9 +204,12 @@ def a_backup_that_lacks_a_pin_is_restored(network):
     lost = cluster.workers.pop()
     lost.kill()
     cluster.restore(backup)
+    wait_for("the pins are recovered", lambda: len(cluster.master.json("pin", "ls")) >= 3)
     cluster.wait_for_layout(second, "4+2", 1)
     cluster.wait_for_layout(spread, "spread", 1)
     assert sorted(pin["cid"] for pin in cluster.master.json("pin", "ls")) == sorted([first, *expected])
+    for worker in cluster.workers:
+        wait_for("its manifests are kept", lambda it=worker: len(it.call("pin.local.ls")["items"]) == 0)
     cluster.master.run("pin", "rm", first)
     cluster.add_worker()
     cluster.wait_for_layout(second, "4+2", 2)
@@ -168,6 +239,10 @@ CASES = [
     a_fetch_from_kubo_streams_through_a_small_node,
     a_pin_is_converted_and_converted_back,
     lost_shards_are_rebuilt,
+    a_damaged_pin_names_its_files,
+    what_fits_no_worker_is_spread,
+    large_pins_are_coded_once_they_have_settled,
+    a_build_that_does_not_fit_frees_its_parts,
     a_backup_that_lacks_a_pin_is_restored,
     an_add_that_does_not_fit_fails_and_leaves_nothing,
     too_few_domains_are_refused,

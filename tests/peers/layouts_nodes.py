@@ -36,12 +36,13 @@ def large_file(path: Path, mib: int) -> str:
 class Cluster:
     """One master, and workers in a zone each. No node caches, so every read reaches the holders."""
 
-    def __init__(self, network: Network, workers: int, capacity_bytes: int, repair_grace: str = "1h") -> None:
+    def __init__(self, network: Network, workers: int, capacity_bytes: int, repair_grace: str = "1h", timeout: str = "30s") -> None:
         self.network, self.capacity_bytes = network, capacity_bytes
         self.settings = {
             "IPFS_KIT_CACHE_MAX": "0B",
             "IPFS_KIT_CACHE_DISK_MAX": "0B",
             "IPFS_KIT_CLUSTER_HEARTBEAT": "250ms",
+            "IPFS_KIT_IPFS_TIMEOUT": timeout,
             "IPFS_KIT_CLUSTER_LEASE": "3s",
             "IPFS_KIT_CLUSTER_REPAIR_GRACE": repair_grace,
         }

@@ -7,20 +7,21 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
+use ipfs_kit_core::ops::{PinInfo, PinRm, PinRmRequest};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::cluster::{end, plain, start};
 use crate::index;
 use crate::kill::Kill;
-use crate::ledger::Known;
+use crate::ledger::{Ending, Known};
 use crate::program::{self, Build};
 use crate::rest::{LOOK, rest};
 use crate::rng::Rng;
 use crate::users::{User, World};
-use crate::verify::{Seen, verify};
+use crate::verify::{Seen, has_parts, verify};
 
 /// How long a cluster may need to come to rest after the last restart.
 const REST_WITHIN: Duration = Duration::from_secs(90);
@@ -61,6 +62,9 @@ pub struct Plan {
     /// Has the index flushed, compacted and rebuilt all the time, and compares it with the pins too
     #[arg(long)]
     index: bool,
+    /// Has users ask for spread and erasure-coded pins, and convert them
+    #[arg(long, conflicts_with = "index")]
+    layouts: bool,
     /// Tries this binary instead of building one
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
@@ -114,12 +118,20 @@ impl Trial {
         }
         // Without its blocks those of the stores are counted exactly.
         cluster.set("index.flush", if plan.index { "1s" } else { "0s" });
+        cluster.has_zones = plan.layouts;
+        if plan.layouts {
+            // The parts of an interrupted add are kept for this long.
+            cluster.set("storage.gc_grace", "0s");
+        }
         println!("seed {}, folders in {}", plan.seed, cluster.path().display());
         if let Err(error) = start(&mut cluster, &SHAPE, Timing::Brisk).await {
             let kept = cluster.keep();
             return Err(error.context(format!("the folders are kept in {}", kept.display())));
         }
-        let world = World::new(&cluster, plan.seed, Arc::default(), KEEPS);
+        let world = World {
+            has_layouts: plan.layouts,
+            ..World::new(&cluster, plan.seed, Arc::default(), KEEPS)
+        };
         let users = (0..plan.users).map(|number| User::new(&world, number, plan.users)).collect();
         let rng = Rng::new(plan.seed, "kills");
         Ok(Self { plan, cluster, world, users, rng, kills: 0, bytes: 0 })
@@ -201,12 +213,32 @@ impl Trial {
         tokio::time::sleep(Duration::from_millis(self.rng.within(range_ms))).await;
     }
 
+    async fn remove_layouts(&self, pins: &[PinInfo]) -> Result<()> {
+        for pin in pins.iter().filter(|it| !it.layouts.is_empty()) {
+            let request = PinRmRequest { all: true, ..PinRmRequest::of(pin.cid.clone()) };
+            self.cluster
+                .any_master()
+                .map_err(plain)?
+                .run::<PinRm>(&request)
+                .await
+                .map_err(plain)?;
+            self.world.ledger.open().end(&pin.cid, Known::Present, Ending::Answered(Known::Absent));
+        }
+        tokio::time::sleep(LOOK).await;
+        Ok(())
+    }
+
     /// Waits until no request without an answer can take effect any more and no lease is left: then no
     /// store may hold anything but what pins need.
     async fn last_rest(&mut self) -> Result<()> {
         let until = Instant::now() + SETTLED_WITHIN;
         loop {
             let pins = rest(&self.cluster, REST_WITHIN).await?;
+            if self.plan.layouts && has_parts(&self.cluster, &pins).await.map_err(plain)? {
+                ensure!(Instant::now() < until, "parts are left without a pin");
+                self.remove_layouts(&pins).await?;
+                continue;
+            }
             let seen =
                 verify(&self.cluster, &self.world.ledger, &pins, usize::MAX, &mut self.rng).await;
             let seen = seen.map_err(plain)?;

@@ -73,7 +73,9 @@ pub async fn all_pins(client: &Client) -> Result<Vec<PinInfo>, Error> {
 }
 
 fn has_its_copies(pin: &PinInfo) -> bool {
-    pin.status == PinStatusKind::Pinned && pin.replicas.len() == usize::from(pin.replicas_max)
+    pin.status == PinStatusKind::Pinned
+        && pin.replicas.len() == usize::from(pin.replicas_max)
+        && pin.layouts.iter().all(|it| !it.replaced)
 }
 
 fn describe(pin: &PinInfo) -> String {

@@ -1,6 +1,7 @@
 //! Users: they add, read, pin, change and end pins through any node, one thing after the other, and keep
 //! the ledger.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +13,7 @@ use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Client, Error, Unsent};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::ops::{
     Ack, AddOptions, Added, CidRequest, Nothing, PinAdd, PinAddRequest, PinInfo, PinRm,
     PinRmRequest, PinStatus, PutOptions, StoreGc,
@@ -55,6 +57,8 @@ pub struct World {
     pub has_claims: Arc<AtomicBool>,
     /// Pins that a user keeps, about.
     pub keeps: usize,
+    /// Whether users ask for spread and erasure-coded pins.
+    pub has_layouts: bool,
 }
 
 impl World {
@@ -62,7 +66,15 @@ impl World {
     pub fn new(cluster: &LocalCluster, seed: u64, ledger: Arc<Ledger>, keeps: usize) -> Self {
         let folders = cluster.nodes().iter().map(|node| node.folder().to_owned()).collect();
         let (over, has_claims) = (Arc::default(), Arc::new(AtomicBool::new(true)));
-        Self { seed, folders: Arc::new(folders), ledger, over, has_claims, keeps }
+        Self {
+            seed,
+            folders: Arc::new(folders),
+            ledger,
+            over,
+            has_claims,
+            keeps,
+            has_layouts: false,
+        }
     }
 
     /// Starts users, who work until `over` is set.
@@ -167,6 +179,12 @@ impl User {
         (self.rng.within(1..=u64::from(max)) as u16, max)
     }
 
+    fn layout(&mut self) -> BTreeMap<String, String> {
+        let code =
+            self.world.has_layouts.then(|| self.rng.pick(&["whole", "spread", "2+1", "2+2"]));
+        code.flatten().map(|code| (LAYOUT_KEY.to_owned(), (*code).to_owned())).into_iter().collect()
+    }
+
     async fn add(&mut self, client: &Client, content: Content) -> Result<()> {
         let (min, max) = self.replicas();
         let options = AddOptions {
@@ -174,6 +192,7 @@ impl User {
             replicas_min: Some(min),
             replicas_max: Some(max),
             ack: if self.rng.within(0..=3) == 0 { Ack::Local } else { Ack::Replicated },
+            metadata: self.layout(),
             ..AddOptions::default()
         };
         let ledger = Arc::clone(&self.world.ledger);
@@ -329,6 +348,7 @@ impl User {
             name: NAME.into(),
             replicas_min: Some(min),
             replicas_max: Some(max),
+            metadata: self.layout(),
             ..PinAddRequest::of(content.cid.clone())
         };
         let answer = in_time(client.run::<PinAdd>(&request)).await;

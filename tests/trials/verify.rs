@@ -11,7 +11,8 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    CacheEvict, CacheEvictRequest, Nothing, PinInfo, StoreFigures, StoreGc, StoreStat, VerifyLine,
+    CacheEvict, CacheEvictRequest, ClusterDescribe, Nothing, PinInfo, StoreFigures, StoreGc,
+    StoreStat, VerifyLine,
 };
 use tokio::time::Instant;
 
@@ -57,10 +58,17 @@ pub async fn verify(
     let mut seen = Seen::default();
     let read = rng.some(contents.values().collect(), read_max);
     read_all(cluster, ledger, &read, rng, &mut seen).await?;
+    let has_parts = cluster.has_zones && has_parts(cluster, pins).await?;
     for at in cluster.running() {
-        check_store(cluster, at, ledger, pins, &contents, &mut seen).await?;
+        check_store(cluster, at, ledger, (pins, has_parts), &contents, &mut seen).await?;
     }
     Ok(seen)
+}
+
+/// Whether the cluster has pins that it does not list.
+pub async fn has_parts(cluster: &LocalCluster, listed: &[PinInfo]) -> Result<bool, CliError> {
+    let described = cluster.any_master()?.run::<ClusterDescribe>(&Nothing {}).await?;
+    Ok(described.pins.iter().map(|it| it.count).sum::<u64>() > listed.len() as u64)
 }
 
 /// Reads everything through one node or another.
@@ -99,12 +107,13 @@ async fn read_all(
     Ok(())
 }
 
-/// A holder has every block of what it holds, intact, and nothing that no pin needs.
+/// A holder has every block of what it holds, intact, and nothing that no pin needs. The blocks of parts are not known
+/// here, so that is checked once they have ended.
 async fn check_store(
     cluster: &LocalCluster,
     at: usize,
     ledger: &Ledger,
-    pins: &[PinInfo],
+    (pins, has_parts): (&[PinInfo], bool),
     contents: &BTreeMap<Cid, Content>,
     seen: &mut Seen,
 ) -> Result<(), CliError> {
@@ -113,9 +122,11 @@ async fn check_store(
         let wanted = pins.iter().filter(|pin| wanted(pin)).filter_map(|pin| contents.get(&pin.cid));
         wanted.flat_map(|content| &content.blocks).collect::<BTreeSet<_>>().len() as u64
     };
-    let held = blocks_of(&|pin| pin.replicas.iter().any(|copy| copy.name == node.name));
+    let held =
+        blocks_of(&|pin| !pin.split && pin.replicas.iter().any(|copy| copy.name == node.name));
     // A master knows all pins and drops nothing that a pin needs.
     let most = if node.role == Role::Master { blocks_of(&|_| true) } else { held };
+    let most = if has_parts { u64::MAX } else { most };
     let until = Instant::now() + COLLECTED_WITHIN;
     loop {
         let wrong = match look_at_store(cluster, at).await {

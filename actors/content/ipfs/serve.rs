@@ -23,6 +23,8 @@ pub struct ServeBlocks {
     pub cids: Vec<ipfs_kit_core::id::Cid>,
     /// For a single block: the blocks after it on this path are sent too.
     pub path: Option<DagPath>,
+    /// Only a single block may exceed it.
+    pub bytes_max: usize,
 }
 
 /// A member asks which blocks are here.
@@ -56,13 +58,13 @@ impl Handler<ServeBlocks> for IpfsActor {
             }
             let job = move || {
                 let Some(path) = ask.path else {
-                    return collect(&blocks, &ask.cids).map(Response::Blocks);
+                    return collect(&blocks, &ask.cids, ask.bytes_max).map(Response::Blocks);
                 };
                 let mut cids = ask.cids;
                 let rest =
                     blocks_of_path(&blocks, &path).into_iter().skip_while(|it| !cids.contains(it));
                 cids.extend(Vec::from_iter(rest.skip(1).take(limits::BLOCKS_PER_REQUEST_MAX - 1)));
-                let found = collect(&blocks, &cids)?.into_iter().map_while(|it| it);
+                let found = collect(&blocks, &cids, ask.bytes_max)?.into_iter().map_while(|it| it);
                 Ok(Response::Path(cids.into_iter().zip(found).collect()))
             };
             match work(&*executor, WorkLane::Bulk, job).await {
@@ -133,6 +135,7 @@ fn blocks_of_path(blocks: &BlockStore, (root, names): &DagPath) -> Vec<ipfs_kit_
 fn collect(
     blocks: &BlockStore,
     cids: &[ipfs_kit_core::id::Cid],
+    bytes_max: usize,
 ) -> Result<Vec<Option<Bytes>>, String> {
     let mut found = Vec::new();
     let mut size = 0;
@@ -140,7 +143,7 @@ fn collect(
         let cid = cid.to_cid();
         // Looked up first: reading what has no room would cost as much as sending it.
         let len_bytes = blocks.size(cid).unwrap_or(0) as usize;
-        if size + len_bytes > limits::BLOCKS_ANSWER_BYTES_MAX && !found.is_empty() {
+        if size + len_bytes > bytes_max && !found.is_empty() {
             break;
         }
         // Whoever asks checks it against its CID, as everything that comes from others.

@@ -10,10 +10,14 @@ use ipfs_kit_content::private::Audience;
 
 use crate::content::fetched::{TransferError, Transferred};
 use crate::content::incoming::{Delivery, Destination, Incoming, Source};
+use crate::content::pace::{Pace, Purpose};
 use crate::shared::Shared;
 
 /// Missing blocks that are requested together, so that neighbours in a pack share a request.
 const BATCH_BLOCKS: usize = 1024;
+
+/// The limit for what comes from members, as the blocks of parts do.
+pub type Paced<'a> = Option<(&'a Pace, Purpose)>;
 
 /// What the remotes have of some blocks.
 #[derive(Default)]
@@ -24,6 +28,14 @@ pub struct FromRemotes {
     pub has_failed: bool,
     /// Why the first one did not come from a part that has it, or may have it.
     pub parts: Option<PartsMiss>,
+    /// What members have sent for them.
+    pub member_bytes: u64,
+}
+
+impl FromRemotes {
+    pub fn has(&self, wanted: Option<&Cid>) -> bool {
+        self.blocks.iter().any(|(cid, _)| Some(cid) == wanted)
+    }
 }
 
 /// Why a block was not read from the parts of spread and erasure-coded pins.
@@ -104,13 +116,20 @@ impl Remotes {
         }
     }
 
-    async fn for_pin(&self, cids: &[Cid]) -> FromRemotes {
-        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
+    async fn for_pin(&self, cids: &[Cid], pace: Paced<'_>) -> FromRemotes {
+        let found = match self.0.read(|reader| reader.as_ref()?.upgrade()) {
             Some(reader) if cids.first().and_then(Audience::of).is_some() => {
                 reader.private_blocks(cids).await
             }
             _ => self.blocks(cids).await,
+        };
+        if let Some((pace, purpose)) = pace.filter(|_| found.member_bytes > 0) {
+            pace.came(pace.asked(purpose, 0), found.member_bytes);
+            while pace.wait(purpose).is_some() {
+                pace.pause(purpose).await;
+            }
         }
+        found
     }
 
     /// Stores `first`, and then what else is missing below `root` until the remotes lack a block. Returns what came,
@@ -120,10 +139,11 @@ impl Remotes {
         root: &Cid,
         first: &Cid,
         to: Destination<'_>,
+        pace: Paced<'_>,
     ) -> Result<(Transferred, bool), TransferError> {
         // A standalone node names the root, whichever block is missing.
         let wanted = if first == root && to.blocks.has(*first) { Vec::new() } else { vec![*first] };
-        let FromRemotes { blocks, has_failed, .. } = self.for_pin(&wanted).await;
+        let FromRemotes { blocks, has_failed, .. } = self.for_pin(&wanted, pace).await;
         if self.is_empty() && Audience::of(root).is_none()
             || blocks.is_empty() && !wanted.is_empty()
         {
@@ -134,7 +154,7 @@ impl Remotes {
             dag.store(blocks)
         };
         let (dag, ()) = Incoming::new(root, None, to)?.blocking(to, store).await?;
-        let mut packs = Packs { remotes: self, wanted: Vec::new(), has_failed };
+        let mut packs = Packs { remotes: self, wanted: Vec::new(), has_failed, pace };
         Ok((dag.fetch(&mut packs, to).await?.came, packs.has_failed))
     }
 }
@@ -142,6 +162,7 @@ impl Remotes {
 struct Packs<'a> {
     remotes: &'a Remotes,
     wanted: Vec<Cid>,
+    pace: Paced<'a>,
     has_failed: bool,
 }
 
@@ -152,7 +173,8 @@ impl Source for Packs<'_> {
 
     async fn next(&mut self, more: Vec<Cid>) -> Delivery {
         self.wanted.extend(more);
-        let FromRemotes { blocks, has_failed, .. } = self.remotes.for_pin(&self.wanted).await;
+        let FromRemotes { blocks, has_failed, .. } =
+            self.remotes.for_pin(&self.wanted, self.pace).await;
         let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
         self.wanted.retain(|cid| !came.contains(cid));
         self.has_failed = has_failed;

@@ -249,7 +249,7 @@ impl Source for Remotes {
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
         Box::pin(async move {
-            let FromRemotes { blocks, has_failed, parts } = self.blocks(wanted.cids).await;
+            let FromRemotes { blocks, has_failed, parts, .. } = self.blocks(wanted.cids).await;
             let missed = Missed { has_remote_failed: has_failed, parts, ..Missed::default() };
             Ok(Found { blocks, missed, ..Found::default() })
         })

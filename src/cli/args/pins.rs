@@ -56,6 +56,11 @@ pub enum PinCommand {
     Ls(PinLsArgs),
     /// Show a pin and its replicas
     Status(PinStatusArgs),
+    /// List the files of a pin that cannot be read, because too many holders are down
+    Damage {
+        /// CID or name of the pin
+        cid: String,
+    },
     /// Show why each member has a replica of a pin, or has none
     Explain {
         /// CID or name of the pin

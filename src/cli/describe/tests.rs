@@ -37,12 +37,17 @@ fn document() -> Document {
         repair_grace_ms: 1_500,
         rebalance_bytes_s: None,
         pins: vec![
-            DescribedPins { count: 7, size_bytes: 0, replicas: 1 },
-            DescribedPins { count: 300, size_bytes: 1_500_000, replicas: 2 },
+            DescribedPins { count: 7, size_bytes: 0, replicas: 1, erasure: None },
+            DescribedPins { count: 300, size_bytes: 1_500_000, replicas: 2, erasure: None },
+            DescribedPins {
+                count: 5,
+                size_bytes: 4_000_000,
+                replicas: 1,
+                erasure: "2+1".parse().ok(),
+            },
         ],
         unsized_pins: 2,
         constrained_pins: 3,
-        shards: 0,
     };
     let transfer = TransferSettings { max_bytes_s: 0, repair_max_bytes_s: 4 << 20 };
     Document::new(&cluster, 125_000_000, &transfer)

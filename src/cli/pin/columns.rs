@@ -54,7 +54,9 @@ pub(crate) fn layouts_text(listed: &[LayoutInfo]) -> String {
             (LayoutState::Failed, _) => {
                 format!("failed: {}", it.error.as_deref().unwrap_or_default())
             }
-            (LayoutState::Complete, None) => "too many holders are down".to_owned(),
+            (LayoutState::Complete, None) => {
+                "too many holders are down; `pin damage` names the files".to_owned()
+            }
             (LayoutState::Complete, Some(1)) => "tolerates 1 more failure".to_owned(),
             (LayoutState::Complete, Some(count)) => format!("tolerates {count} more failures"),
         };

@@ -16,6 +16,8 @@ const SLOTS_PER_MEMBER: u64 = 4;
 /// An average group takes at most this fraction of the smallest member, where a builder keeps several.
 const GROUPS_PER_MEMBER: u64 = 16;
 const PART_BYTES_MIN: u64 = 16 << 10;
+/// Up to this size, content is spread only on request.
+pub const SPREAD_BYTES_MIN: u64 = 16 << 20;
 
 /// Too few members can hold a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -31,6 +33,40 @@ pub enum Shortage {
 pub fn part_bytes_max(code: Code, capacities: impl Iterator<Item = u64>) -> u64 {
     let bytes = capacities.min().unwrap_or(u64::MAX) / GROUPS_PER_MEMBER / code.shards() as u64;
     1 << bytes.max(PART_BYTES_MIN).ilog2()
+}
+
+/// How content fits the members that would hold it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fit {
+    Whole,
+    Spread,
+    Neither,
+}
+
+/// `room` gives the bytes that a member could take, if they are known.
+pub fn fit(
+    state: &ClusterState,
+    fleet: &Fleet<'_>,
+    scheme: &Scheme,
+    bytes: u64,
+    room: impl Fn(NodeId) -> Option<u64>,
+) -> Fit {
+    let holders = state
+        .members()
+        .keys()
+        .copied()
+        .filter(|it| fleet.is_first_choice(*it) && fleet.admits(&scheme.constraint, *it));
+    let shares = Vec::from_iter(holders.map(|it| room(it).unwrap_or(bytes).min(bytes)));
+    let (min, max) = scheme.replicas;
+    if shares.iter().filter(|it| **it == bytes).count() >= min.into() {
+        Fit::Whole
+    } else if shares.into_iter().map(u128::from).sum::<u128>()
+        >= u128::from(bytes) * u128::from(max)
+    {
+        Fit::Spread
+    } else {
+        Fit::Neither
+    }
 }
 
 /// What a group is ranked by. Groups with the same key get the same holders while their loads allow it, which limits

@@ -322,6 +322,14 @@ impl ClusterState {
         slots.into_iter().map(Slot).filter_map(|slot| Some((slot, self.pins.at(slot)?.read())))
     }
 
+    /// The pins that have never been complete, and have a failed replica.
+    pub fn new_failed_pins(&self) -> impl Iterator<Item = Pin> {
+        let failed = self.counters.holders.values().filter(|it| !it.failed.is_empty());
+        let slots =
+            failed.fold(RoaringBitmap::new(), |all, it| all | (&it.failed & &self.never_complete));
+        slots.into_iter().filter_map(|slot| Some(self.pins.at(Slot(slot))?.read()))
+    }
+
     /// The replicas that are placed on a member.
     pub fn load_of(&self, node: NodeId) -> Load {
         self.counters.holders.get(&node).map(|holder| holder.load).unwrap_or_default()

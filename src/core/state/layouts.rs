@@ -24,6 +24,7 @@ use crate::pin::network::PUBLIC_KEY;
 use crate::pin::{ContentKind, Pin, PinSpec, ReplicaState, SharedPin};
 use crate::records::{TableId, Write};
 
+mod automatic;
 mod recovery;
 mod release;
 #[cfg(test)]
@@ -179,11 +180,30 @@ impl ClusterState {
         }
     }
 
-    fn begin_layout(&mut self, root: &Cid, scheme: &Scheme) {
+    fn begin_layout(&mut self, root: &Cid, scheme: &Scheme) -> LayoutId {
         let first = self.index << 16;
-        let id = (first..).map(LayoutId).find(|id| self.layouts.get(*id).is_none());
-        let layout = Layout::new(scheme.clone(), Some(root.clone()), None, self.index);
-        self.layouts.insert(id.unwrap_or(LayoutId(first)), layout);
+        let id = (first..)
+            .map(LayoutId)
+            .find(|id| self.layouts.get(*id).is_none())
+            .unwrap_or(LayoutId(first));
+        self.layouts.insert(id, Layout::new(scheme.clone(), Some(root.clone()), None, self.index));
+        id
+    }
+
+    /// `None` for an import.
+    fn begin_successor(&mut self, id: LayoutId) -> Result<Option<LayoutId>, Refusal> {
+        let Layout { root, scheme, .. } = self.layout(id)?;
+        let (root, scheme) = (root.clone(), scheme.clone());
+        Ok(root.map(|root| self.begin_layout(&root, &scheme)))
+    }
+
+    fn fail_layout(&mut self, id: LayoutId, reason: &str) {
+        let reason = &reason[..reason.floor_char_boundary(2 * limits::REASON_LEN_BYTES_MAX)];
+        self.layouts.edit(id, |it| {
+            if let Phase::Building(error) = &mut it.phase {
+                *error = Some(reason.to_owned());
+            }
+        });
     }
 
     /// No holder of a split pin can measure it.
@@ -268,7 +288,6 @@ impl ClusterState {
         match op {
             LayoutOp::Begin(id, ..) if self.layouts.get(*id).is_some() => Err(Refusal::StaleRecord),
             LayoutOp::Begin(_, scheme, _) => check_constraint(&scheme.constraint),
-            LayoutOp::Renew(id, _) | LayoutOp::Fail(id, _) => self.layout(*id).map(drop),
             LayoutOp::Add(id, group) => self.judge_group(*id, group),
             LayoutOp::Complete(id, content) => {
                 match self.lacking_parts(self.judge_content(*id, content)?) {
@@ -278,6 +297,19 @@ impl ClusterState {
             }
             LayoutOp::Recover(id, content) => self.judge_content(*id, content).map(drop),
             LayoutOp::Hold(..) => Ok(()),
+            LayoutOp::Convert(root, revision, code) => {
+                let is_unchanged =
+                    self.pins.get(root).is_some_and(|it| it.read().revision == *revision);
+                (is_unchanged && self.may_convert(root, *code))
+                    .then_some(())
+                    .ok_or(Refusal::StaleRevision)
+            }
+            LayoutOp::Discard(id, _) if self.layout(*id)?.is_complete() => {
+                Err(Refusal::StaleRevision)
+            }
+            LayoutOp::Renew(id, _) | LayoutOp::Fail(id, _) | LayoutOp::Discard(id, _) => {
+                self.layout(*id).map(drop)
+            }
             LayoutOp::Retry(id) if self.may_retry(*id) => Ok(()),
             LayoutOp::Retry(_) => Err(Refusal::StaleRevision),
             LayoutOp::Release(root, check) => self.judge_layout_release(root, *check).map(drop),
@@ -356,23 +388,17 @@ impl ClusterState {
                 self.complete_layout(*id, content, out)
             }
             LayoutOp::Hold(node, lists) => self.hold_parts(*node, lists, out)?,
-            LayoutOp::Fail(id, reason) => self.layouts.edit(*id, |it| {
-                if let Phase::Building(error) = &mut it.phase {
-                    *error = Some(
-                        reason[..reason.floor_char_boundary(2 * limits::REASON_LEN_BYTES_MAX)]
-                            .to_owned(),
-                    );
-                }
-            }),
+            LayoutOp::Convert(root, _, code) => self.convert(root, *code, out),
+            LayoutOp::Fail(id, reason) => self.fail_layout(*id, reason),
+            LayoutOp::Discard(id, reason) => {
+                let successor = self.begin_successor(*id)?;
+                self.end_layout(*id);
+                successor.into_iter().for_each(|id| self.fail_layout(id, reason));
+            }
             LayoutOp::Retry(id) if !self.layout(*id)?.is_complete() => {
                 self.layouts.edit(*id, |it| it.phase = Phase::Building(None))
             }
-            LayoutOp::Retry(id) => {
-                let Layout { root, scheme, .. } = self.layout(*id)?;
-                if let (Some(root), scheme) = (root.clone(), scheme.clone()) {
-                    self.begin_layout(&root, &scheme);
-                }
-            }
+            LayoutOp::Retry(id) => drop(self.begin_successor(*id)?),
             LayoutOp::Release(root, check) => self.release_layouts(root, *check, out)?,
         }
         self.done()

@@ -94,12 +94,17 @@ impl ClusterState {
         {
             return Err(Refusal::Config { reason: "not every member knows tasks yet".to_owned() });
         }
-        if let config::Edit::Set { values, .. } = edit
-            && values.keys().any(|key| key.info().name.starts_with("alerts."))
-            && !self.level().has(Feature::Alerts)
-        {
-            let reason = "not all members support alerts yet; upgrade them first";
-            return Err(Refusal::Config { reason: reason.to_owned() });
+        for (prefix, feature, what) in [
+            ("alerts.", Feature::Alerts, "alerts"),
+            ("erasure.", Feature::Layouts, "erasure coding"),
+        ] {
+            if let config::Edit::Set { values, .. } = edit
+                && values.keys().any(|key| key.info().name.starts_with(prefix))
+                && !self.level().has(feature)
+            {
+                let reason = format!("not all members support {what} yet; upgrade them first");
+                return Err(Refusal::Config { reason });
+            }
         }
         if let config::Edit::Set { values, .. } = edit
             && (values.contains_key(&config::Key::RebalanceAuto)

@@ -23,7 +23,7 @@ use ipfs_kit_core::ops::{
     self, LayoutContent, LayoutManifest, LayoutPlan, LayoutStep, LayoutStepRequest, LayoutStepped,
     PinInfo, ReplicaSize,
 };
-use ipfs_kit_parts::{Output, Part, Splitter};
+use ipfs_kit_parts::{FIRST_PART_BYTES, Output, Part, Splitter};
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -33,8 +33,6 @@ use crate::refusals::{OVER_QUOTA, put_failure, stopping};
 use crate::replica_wait::{Awaited, wait_for_true_copies};
 use crate::{Context, failure};
 
-/// Small parts are replicated sooner, and repaired by more members at once.
-const FIRST_PART_BYTES: u64 = 16 << 20;
 /// Groups that wait for their holders while the next one is filled.
 const GROUPS_AT_ONCE: usize = 3;
 /// After this long a group is placed again, which fails if no member is left for one of its parts.
@@ -151,6 +149,13 @@ impl Cutter {
 /// A part's list, and its size with that.
 pub(super) fn list_of(part: &Part) -> Result<(Cid, u64), ipfs_kit_parts::Error> {
     part.list().map(|list| (list.cid.into(), part.len_bytes() + list.data.len() as u64))
+}
+
+/// Whether a build has failed for lack of space or quota.
+pub fn is_full(error: &Failure) -> bool {
+    error.code == Code::Quota
+        || error.code == Code::Full
+        || error.code == Code::Replication && error.message.contains("out of space")
 }
 
 /// Builds one layout.

@@ -8,7 +8,7 @@ use super::Claim;
 use super::source::Source;
 use crate::constraint::Constraint;
 use crate::id::Cid;
-use crate::layout::{Code, LAYOUT_KEY};
+use crate::layout::{AUTO_KEY, Code, LAYOUT_KEY};
 use crate::pin::{PinSpec, direct};
 use crate::remote::marks;
 
@@ -73,7 +73,9 @@ impl Options {
             dropped.push("the exemption from the default remote".to_owned());
         }
         let keys = self.metadata.keys().filter(|key| {
-            !new.metadata.contains_key(*key) && !marks::is_mark(key) && *key != direct::DIRECT_KEY
+            !new.metadata.contains_key(*key)
+                && !marks::is_mark(key)
+                && ![direct::DIRECT_KEY, AUTO_KEY].contains(&key.as_str())
         });
         dropped.extend(keys.map(
             |key| match Code::of(&self.metadata).filter(|_| key == LAYOUT_KEY) {

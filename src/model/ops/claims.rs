@@ -12,7 +12,7 @@ use crate::claim::Source;
 use crate::claim::options::{Options, Predecessor};
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
-use crate::layout::{Code, LAYOUT_KEY};
+use crate::layout::{Code, LAYOUT_KEY, WHOLE};
 use crate::pin::direct;
 use crate::remote::marks;
 
@@ -212,7 +212,7 @@ impl PinSetRequest {
             // Shards have no replicas, so this asks for whole ones.
             let is_coded = Code::of(&own.metadata).is_some_and(Code::is_erasure);
             if max > 0 && is_coded && !self.metadata.contains_key(LAYOUT_KEY) {
-                new.metadata.remove(LAYOUT_KEY);
+                new.metadata.insert(LAYOUT_KEY.to_owned(), WHOLE.to_owned());
             }
         }
         if self.no_expire || self.expires_in_ms.is_some() {

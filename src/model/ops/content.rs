@@ -91,6 +91,9 @@ pub struct AddOptions {
     /// Whether only its owner and administrators may read it. Default: as `private.default` says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub private: Option<bool>,
+    /// The size of the files, if it is known. Content that is larger than the receiving node is then spread.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size_bytes: Option<u64>,
 }
 
 /// When an add is acknowledged.

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::layout::Code;
 use crate::member::{HoldChoice, Role};
 
 /// A cluster's members, the settings that limit repair and rebalancing, and the sizes of its pins.
@@ -24,10 +25,6 @@ pub struct ClusterDescription {
     pub unsized_pins: u64,
     /// Number of pins that have a placement constraint.
     pub constrained_pins: u64,
-    /// Number of shards of erasure-coded pins, each of which counts as a pin with one replica.
-    #[serde(default, with = "super::later")]
-    #[schemars(with = "u64")]
-    pub shards: u64,
 }
 
 /// What placement knows of a member.
@@ -62,4 +59,8 @@ pub struct DescribedPins {
     pub size_bytes: u64,
     /// Their target number of replicas.
     pub replicas: u16,
+    /// With this code, each stands for a group of shards, and its size is that of their data.
+    #[serde(default, with = "super::later")]
+    #[schemars(with = "Option<Code>")]
+    pub erasure: Option<Code>,
 }

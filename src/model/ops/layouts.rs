@@ -22,6 +22,9 @@ pub struct LayoutBeginRequest {
     pub constraint: Constraint,
     /// How long its parts are kept unless it is renewed, in milliseconds.
     pub ttl_ms: u64,
+    /// With this, it is refused if the members together are too small.
+    #[serde(default)]
+    pub size_bytes: Option<u64>,
 }
 
 /// What the builder of a layout needs to know.
@@ -139,6 +142,8 @@ pub enum LayoutBuilt {
     Running,
     Complete,
     Failed(String),
+    /// It has failed for lack of space or quota.
+    Full(String),
 }
 
 /// Blocks to find in parts.
@@ -165,6 +170,36 @@ pub struct PartLocations {
 pub struct PartHolders {
     pub list: Cid,
     pub holders: Vec<NodeId>,
+    /// Whether one of them has it, or it can be rebuilt.
+    pub is_readable: bool,
+}
+
+/// Asks which files of a pin cannot be read.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PinDamageRequest {
+    /// The pin's root.
+    pub cid: Cid,
+    /// `next` of the previous page.
+    #[serde(default)]
+    pub after: Option<u64>,
+}
+
+/// Some of the damage. A page may be empty without being the last.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct DamagePage {
+    /// Files, and directories that cannot be listed.
+    pub items: Vec<DamagedPath>,
+    /// The number of entries that have been checked, if there are more.
+    pub next: Option<u64>,
+}
+
+/// An entry of which some block can be neither read nor rebuilt.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DamagedPath {
+    /// It begins with the pin's root.
+    pub path: String,
+    /// The entry's own CID.
+    pub cid: Cid,
 }
 
 /// A block's group, its shard there, and its size.

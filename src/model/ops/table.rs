@@ -18,9 +18,9 @@ use super::follows::*;
 use super::index::*;
 use super::keys::*;
 use super::layouts::{
-    LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutRecoverRequest,
-    LayoutStepRequest, LayoutStepped, PartLocateRequest, PartLocations, PartOfferRequest,
-    PartsOffered,
+    DamagePage, LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt, LayoutPlan,
+    LayoutRecoverRequest, LayoutStepRequest, LayoutStepped, PartLocateRequest, PartLocations,
+    PartOfferRequest, PartsOffered, PinDamageRequest,
 };
 use super::names::*;
 use super::overview::{LeaderReadings, Overview};

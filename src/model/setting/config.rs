@@ -12,6 +12,7 @@ use crate::id::NodeId;
 use crate::limits::{MASTERS_MAX, REPLICAS_MAX, TASK_ITEMS_MAX};
 
 mod alerts;
+mod erasure;
 
 /// The word for a value that is not there.
 pub const NONE: &str = "none";
@@ -74,6 +75,12 @@ pub enum Key {
     RebalanceAuto,
     /// Bytes per second that rebalancing may move.
     RebalanceBandwidth,
+    /// The code that large pins get once they have settled.
+    ErasureCode,
+    /// How long that takes.
+    ErasureAfter,
+    /// What counts as large.
+    ErasureSize,
 }
 
 /// What is known of a value.
@@ -135,6 +142,9 @@ pub static KEYS: &[KeyInfo] = &[
         default: Some(32 * MIB),
         help: "Average bytes per second that rebalancing may move in the whole cluster; 0 pauses it.",
     },
+    erasure::CODE,
+    erasure::AFTER,
+    erasure::SIZE_MIN,
     KeyInfo {
         key: Key::MastersWanted,
         name: "masters.wanted",

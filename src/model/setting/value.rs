@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::layout::Code;
 use crate::quantity::{format_duration, format_size, parse_duration, parse_size};
 
 pub(super) const SECOND_MS: u64 = 1_000;
@@ -35,6 +36,8 @@ pub enum Form {
     Size,
     /// `true` or `false`, stored as 1 or 0.
     Switch,
+    /// An erasure code, stored as [`Code::to_number`].
+    Code,
 }
 
 impl Form {
@@ -48,6 +51,7 @@ impl Form {
                 Ok(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
             }
             Self::Size => parse_size(text).map_err(|error| error.to_string()),
+            Self::Code => text.parse().map(Code::to_number).map_err(|error| error.to_string()),
             Self::Switch => match text {
                 "true" => Ok(1),
                 "false" => Ok(0),
@@ -62,6 +66,7 @@ impl Form {
             Self::Duration { .. } => format_duration(Duration::from_millis(value)),
             Self::Size => format_size(value),
             Self::Switch => (value == 1).to_string(),
+            Self::Code => Code::from_number(value).unwrap_or(Code::NONE).to_string(),
         }
     }
 
@@ -73,6 +78,7 @@ impl Form {
             Self::Odd { max } => value % 2 == 1 && value <= max,
             Self::Size => true,
             Self::Switch => value <= 1,
+            Self::Code => Code::from_number(value).is_some(),
         }
     }
 
@@ -87,6 +93,7 @@ impl Form {
             }
             Self::Size => "a size such as 10GiB".to_owned(),
             Self::Switch => "true or false".to_owned(),
+            Self::Code => "an erasure code such as 4+2".to_owned(),
         }
     }
 }

@@ -47,6 +47,24 @@ fn golden_list_and_parity() {
     );
 }
 
+#[test]
+fn golden_manifest_that_no_content_can_imitate() {
+    let (part, blocks) = Part::manifest(None, b"first");
+    let list = part.list().unwrap();
+    assert_eq!(
+        hex::encode(&list.data),
+        concat!(
+            "a664636f6465820100",
+            "6567726f757058200000000000000000000000000000000000000000000000000000000000000000",
+            "657368617264006573697a6573810566626c6f636b7381",
+            "d82a58250001551220a7937b64b8caa58f03721bb6bacf5c78cb235febe0e70b1b84cd99541461a08e",
+            "6d697066732d6b69742d7061727401"
+        )
+    );
+    assert!(Group::read(&[list]).unwrap().parts()[0].is_manifest());
+    assert!(!Split::of(Code::NONE, 1 << 20, &blocks).leaves[0].parts()[0].is_manifest());
+}
+
 /// The last list covers the others, and so all boundaries and parity. The library has two algorithms, which it chooses
 /// by the code.
 #[test]

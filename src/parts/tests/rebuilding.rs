@@ -73,7 +73,7 @@ fn one_block_needs_only_its_own_range() {
     // The last is far away, and is left for another plan.
     let others = [content[505].cid, content[900].cid];
     let plan = Rebuild::plan(&group, &content[501].cid, &others, |shard, _| shard != 1).unwrap();
-    assert_eq!(plan.inputs().map(|(_, it)| it.len).sum::<u32>(), 3 * 2 * 4096 + (256 << 10));
+    assert_eq!(plan.inputs().map(|(_, it)| it.len).sum::<u32>(), 3 * 2 * 4096 + (1 << 20));
     assert_eq!(
         plan.run(|cid| split.get(cid)).unwrap(),
         [content[501].clone(), content[505].clone()]

@@ -8,6 +8,7 @@ use crate::invariant;
 use crate::layout::{Check, LAYOUT_KEY};
 use crate::level::Level;
 use crate::member::{Liveness, MemberSpec, Role};
+use crate::ops::OfferedPart;
 use crate::pin::ReplicaReport;
 use crate::remote::evidence::CHECK_TTL_MS;
 use crate::setting::Setting;
@@ -139,6 +140,73 @@ fn a_layout_stays_until_the_replicas_are_whole_again_and_then_leaves_nothing() {
     world.run_at(1_000, Op::Expire);
     assert!(world.state.layouts().is_empty());
     assert_eq!(Vec::from_iter(world.state.pins().keys()), [root()]);
+}
+
+#[test]
+fn an_automatic_layout_weakens_no_claim() {
+    let (mut world, _) = converting();
+    let converts = |world: &mut World, code: &str| {
+        let revision = world.state.pins()[&root()].read().revision;
+        is_accepted(world, LayoutOp::Convert(root(), revision, code.parse().unwrap()))
+    };
+    assert!(!converts(&mut world, "3+1"), "its only claim has chosen");
+    claim(&mut world, "b", None);
+    let mut declined = world.clone();
+    claim(&mut declined, "c", Some(layout::WHOLE));
+    assert!(!converts(&mut declined, "3+1"));
+    assert!(
+        converts(&mut world, "spread")
+            && converts(&mut world, "3+1")
+            && !converts(&mut world, "2+2")
+    );
+    assert_eq!(
+        Vec::from_iter(world.state.schemes_of(&root()).iter().map(|it| it.code.to_string())),
+        ["2+1", "3+1"]
+    );
+}
+
+#[test]
+fn a_discarded_build_keeps_its_reason_and_no_part() {
+    let (mut world, id) = converting();
+    assert!(is_accepted(&mut world, LayoutOp::Discard(id, "full".into())));
+    world.run_at(1_000, Op::Expire);
+    let phases = Vec::from_iter(world.state.layouts().iter().map(|it| it.1.phase.clone()));
+    assert_eq!((phases, world.state.pins().len()), (vec![Phase::Building(Some("full".into()))], 1));
+    let (mut world, id) = complete();
+    assert!(!is_accepted(&mut world, LayoutOp::Discard(id, "late".into())));
+}
+
+#[test]
+fn an_offered_shard_displaces_only_what_is_incomplete() {
+    let (mut world, _) = converting();
+    let holders = |world: &World| {
+        Vec::from_iter(world.state.pins()[&cid(13)].read().replicas.keys().map(|it| it.0))
+    };
+    assert!(is_accepted(&mut world, LayoutOp::Hold(NodeId(2), vec![cid(13)])));
+    assert_eq!(holders(&world), [4], "that domain has a complete shard");
+    assert!(is_accepted(&mut world, LayoutOp::Hold(NodeId(5), vec![cid(11), cid(13)])));
+    assert_eq!(holders(&world), [5]);
+    let offered = |list, known| world.state.offered_part(&cid(list), known);
+    let (now, expected) =
+        (world.state.index(), [OfferedPart::Kept, OfferedPart::Pending, OfferedPart::Unclaimed]);
+    assert_eq!([offered(11, 1), offered(13, 1), offered(11, now)], expected);
+}
+
+#[test]
+fn golden_manifest() {
+    let LayoutOp::Complete(_, LayoutContent { root, size, .. }) = completion(LayoutId(0)) else {
+        panic!()
+    };
+    let (code, groups) = ("2+1".parse().unwrap(), vec![vec![(cid(11), 300)]]);
+    let manifest =
+        crate::ops::LayoutManifest { root, size, code, replicas: 2, part_bytes_max: 64, groups };
+    assert_eq!(
+        hex::encode(crate::codec::seal(crate::codec::Kind::Record, &manifest)),
+        concat!(
+            "080224017012201a0d12016999e47689dae5744d2b8c1903faf7ca2886a658150083100ef2c8ee1400140103322b310240",
+            "01012401551220384ee28c1ed29088b3790964efc1f477ff0f5a6fc92ab56b444219332ced4db5fb2c01"
+        )
+    );
 }
 
 #[test]

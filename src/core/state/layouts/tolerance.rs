@@ -9,7 +9,8 @@ use crate::pin::SharedPin;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    pub(crate) fn domain_of(&self, node: NodeId) -> Option<Domain<'_>> {
+    /// The failure domain in which a member counts for an erasure code.
+    pub fn domain_of(&self, node: NodeId) -> Option<Domain<'_>> {
         Some(Domain::of(self.members.get(&node)?, self.host_of(node))[0])
     }
 
@@ -33,6 +34,13 @@ impl ClusterState {
     fn live_holders(&self, part: &Cid, away: &BTreeSet<NodeId>) -> Vec<NodeId> {
         let pin = self.pins.get(part).map(SharedPin::read);
         pin.iter().flat_map(|it| it.pinned_on()).filter(|node| self.is_up(*node, away)).collect()
+    }
+
+    /// Whether a part's blocks can be read, or rebuilt from its group.
+    pub fn is_readable(&self, part: &Cid, away: &BTreeSet<NodeId>) -> bool {
+        let is_live = |part: &&Cid| !self.live_holders(part, away).is_empty();
+        let group = self.layouts.coded_group(part).unwrap_or_default();
+        is_live(&part) || group.iter().filter(is_live).count() >= self.layouts.code_of(part).data()
     }
 
     /// Whether every part has all its replicas on members that are up. It reads none of them.

@@ -26,6 +26,9 @@ macro_rules! rows {
                 /// list the caller's claims on a root, oldest first
                 PinClaims = "pin.claims" [Everyone, Ipfs, Leader] Read:
                     PinClaimsRequest => ClaimList, CID;
+                /// list the files of a pin that cannot be read (paginated)
+                PinDamage = "pin.damage" [Everyone, Cluster, Local] Read:
+                    PinDamageRequest => DamagePage, CID;
                 /// show why each member has a replica of a pin, or has none
                 PinExplain = "pin.explain" [Everyone, Cluster, Leader] Read:
                     CidRequest => PinExplanation, CID;

@@ -1,0 +1,213 @@
+//! Names the files of a pin that cannot be read. It reads blocks with links, and only locates the others.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::ipfs::read::Blocks;
+use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_content::cid::{Cid, Codec, identity_data};
+use ipfs_kit_content::import::EntryKind;
+use ipfs_kit_content::links::links;
+use ipfs_kit_content::read::{Cursor, DirectoryCursor, Resolved, Step};
+use ipfs_kit_content::{dag_pb, name, private};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::limits::{BLOCKS_PER_REQUEST_MAX, PAGE_MAX, TREE_DEPTH_MAX};
+use ipfs_kit_core::ops::{
+    self, CidRequest, DamagePage, DamagedPath, Handles, PartPlace, PinDamageRequest,
+};
+use ipfs_kit_handlers::content::{blocks_of, read_failure};
+use ipfs_kit_handlers::{Caller, failure};
+use tokio::time::Instant;
+
+use crate::Layouts;
+
+/// A page ends with the first entry after this long.
+const PAGE_TIME: Duration = Duration::from_secs(5);
+
+/// A CID, and the size of its DAG if its parent states that.
+type Link = (Cid, Option<u64>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Found {
+    Lost,
+    Leaf,
+    /// It can be read, and may have links.
+    Node,
+}
+
+struct Search<'a> {
+    service: &'a Layouts,
+    blocks: Blocks,
+}
+
+fn invalid(error: &dyn std::error::Error) -> Failure {
+    failure(Code::Content, with_causes(error))
+}
+
+impl Search<'_> {
+    async fn find(&self, links: &[Link]) -> Result<Vec<Found>, Failure> {
+        let mut found = Vec::new();
+        for links in links.chunks(BLOCKS_PER_REQUEST_MAX) {
+            let cids = Vec::from_iter(
+                links.iter().map(|it| private::key(self.blocks.access.audience(), &it.0)),
+            );
+            let located =
+                self.service.locate(&cids, true).await.filter(|it| it.blocks.len() == links.len());
+            let located = located.ok_or_else(|| {
+                failure(Code::Unavailable, "no master has said where the blocks are".into())
+            })?;
+            let is_readable = |PartPlace(group, shard, _): &&PartPlace| {
+                located
+                    .groups
+                    .get(*group as usize)
+                    .and_then(|it| it.get(usize::from(*shard)))
+                    .is_some_and(|it| it.is_readable)
+            };
+            found.extend(links.iter().zip(&located.blocks).map(|((cid, dag_bytes), places)| {
+                match places.iter().find(is_readable) {
+                    None if identity_data(cid).is_none() => Found::Lost,
+                    _ if Codec::of(cid) == Some(Codec::Raw) => Found::Leaf,
+                    Some(place) if *dag_bytes == Some(place.2.into()) => Found::Leaf,
+                    _ => Found::Node,
+                }
+            }));
+        }
+        Ok(found)
+    }
+
+    async fn read(&self, cid: Cid) -> Result<Bytes, Failure> {
+        let found = self.blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
+        let block = found.into_iter().find(|it| it.0 == cid).map(|it| it.1);
+        block.ok_or_else(|| failure(Code::Unavailable, format!("{cid} was not sent")))
+    }
+
+    /// Whether a block below this one is lost.
+    async fn is_damaged(&self, mut cid: Cid, mut block: Bytes) -> Result<bool, Failure> {
+        let (mut unread, mut seen) = (Vec::new(), BTreeSet::new());
+        loop {
+            let children = match Codec::of(&cid) {
+                Some(Codec::DagPb) => {
+                    let node = dag_pb::decode(&block).map_err(|it| invalid(&it))?;
+                    Vec::from_iter(node.links.iter().map(|it| (it.cid, it.tsize)))
+                }
+                _ => links(&cid, &block)
+                    .map_err(|it| invalid(&it))?
+                    .into_iter()
+                    .map(|it| (it, None))
+                    .collect(),
+            };
+            for (child, found) in children.iter().zip(self.find(&children).await?) {
+                match found {
+                    Found::Lost => return Ok(true),
+                    Found::Node if seen.insert(child.0) => unread.push(child.0),
+                    Found::Node | Found::Leaf => {}
+                }
+            }
+            let Some(next) = unread.pop() else { return Ok(false) };
+            (cid, block) = (next, self.read(next).await?);
+        }
+    }
+
+    /// The next entries of a directory; `None` if it cannot be listed any further.
+    async fn entries(
+        &self,
+        cursor: &mut DirectoryCursor,
+    ) -> Result<Option<Vec<(String, Link)>>, Failure> {
+        let mut entries = Vec::new();
+        while entries.len() < BLOCKS_PER_REQUEST_MAX {
+            match cursor.step().map_err(|it| invalid(&it))? {
+                Step::Data(entry) => entries
+                    .extend(entry.cid.map(|cid| (name::text(&entry.name), (cid, entry.tsize)))),
+                Step::Need(cids) if self.find(&[(cids[0], None)]).await? == [Found::Lost] => {
+                    return Ok(Some(entries).filter(|it| !it.is_empty()));
+                }
+                Step::Need(cids) => {
+                    cursor.provide(cids[0], self.read(cids[0]).await?).map_err(|it| invalid(&it))?
+                }
+                Step::Done => break,
+            }
+        }
+        Ok(Some(entries))
+    }
+
+    /// Depth first. The entries before `after` are only counted.
+    async fn page(&self, root: Cid, after: u64) -> Result<DamagePage, Failure> {
+        enum Work {
+            Check(String, Cid, Found),
+            List(Arc<str>, Cid, Box<DirectoryCursor>),
+        }
+        let found = self.find(&[(root, None)]).await?[0];
+        let (mut stack, mut page) =
+            (vec![(0, Work::Check(root.to_string(), root, found))], DamagePage::default());
+        let (mut number, mut until) = (0, Instant::now() + PAGE_TIME);
+        while let Some((depth, work)) = stack.pop() {
+            if number <= after {
+                until = Instant::now() + PAGE_TIME;
+            } else if page.items.len() >= PAGE_MAX || Instant::now() >= until {
+                return Ok(DamagePage { next: Some(number), ..page });
+            }
+            let is_new = number >= after;
+            number += 1;
+            let damaged = match work {
+                Work::Check(_, _, Found::Leaf) => None,
+                Work::Check(path, cid, Found::Lost) => Some((path, cid)),
+                Work::Check(path, cid, Found::Node) => {
+                    let block = self.read(cid).await?;
+                    let is_directory = Resolved::of_block(cid, &block)
+                        .is_ok_and(|it| it.kind == EntryKind::Directory);
+                    if is_directory && depth < TREE_DEPTH_MAX {
+                        stack.push((
+                            depth,
+                            Work::List(path.into(), cid, Box::new(DirectoryCursor::new(cid))),
+                        ));
+                        continue;
+                    }
+                    (is_new && self.is_damaged(cid, block).await?).then_some((path, cid))
+                }
+                Work::List(path, cid, mut cursor) => match self.entries(&mut cursor).await? {
+                    None => Some((path.to_string(), cid)),
+                    Some(entries) if entries.is_empty() => None,
+                    Some(entries) => {
+                        let found =
+                            self.find(&Vec::from_iter(entries.iter().map(|it| it.1))).await?;
+                        stack.push((depth, Work::List(Arc::clone(&path), cid, cursor)));
+                        let check = |((name, (cid, _)), found)| {
+                            (depth + 1, Work::Check(format!("{path}/{name}"), cid, found))
+                        };
+                        stack.extend(entries.into_iter().zip(found).rev().map(check));
+                        None
+                    }
+                },
+            };
+            page.items.extend(
+                damaged.filter(|_| is_new).map(|(path, cid)| DamagedPath { path, cid: cid.into() }),
+            );
+        }
+        Ok(page)
+    }
+}
+
+impl Handles<ops::PinDamage, Caller> for Layouts {
+    async fn handle(
+        &self,
+        PinDamageRequest { cid, after }: PinDamageRequest,
+        caller: Caller,
+    ) -> Result<DamagePage, Failure> {
+        let pin =
+            self.ctx.ask_for::<ops::PinStatus>(CidRequest { cid: cid.clone() }, caller).await?;
+        if !pin.unavailable || pin.layouts.is_empty() {
+            let all = pin
+                .unavailable
+                .then(|| DamagedPath { path: cid.public().to_string(), cid: cid.public() });
+            return Ok(DamagePage { items: all.into_iter().collect(), next: None });
+        }
+        let blocks =
+            Blocks { purpose: Purpose::Warm, ..blocks_of(&self.ctx, pin.cid, caller).await };
+        Box::pin(Search { service: self, blocks }.page(cid.public().to_cid(), after.unwrap_or(0)))
+            .await
+    }
+}

@@ -1,0 +1,87 @@
+//! Layouts that nobody has asked for: for content that fits no worker, and for large pins that have settled.
+
+use std::collections::BTreeSet;
+
+use crate::claim::{Claim, Owner};
+use crate::cluster::delta::Change;
+use crate::id::Cid;
+use crate::layout::{AUTO_KEY, Code, LAYOUT_KEY, Scheme};
+use crate::pin::{Pin, ReplicaState};
+use crate::replicas::groups::check_scheme;
+use crate::setting::config::Key;
+use crate::state::ClusterState;
+
+/// Whether a claim keeps the whole DAG on members, and leaves it to the cluster how.
+fn is_undecided(claim: &Claim) -> bool {
+    claim.replicas_max > 0 && !claim.is_direct() && !claim.metadata.contains_key(LAYOUT_KEY)
+}
+
+impl ClusterState {
+    /// Whether this code changes some of a root's claims, weakens none, and leaves none that wants whole replicas.
+    pub fn may_convert(&self, root: &Cid, code: Code) -> bool {
+        let is_fit = |claim: &Claim| match is_undecided(claim) {
+            true => {
+                !matches!(claim.owner, Owner::Files | Owner::Index | Owner::Parts)
+                    && code.can_replace(claim.replicas_max)
+            }
+            false => !claim.wants_whole(),
+        };
+        let changes = |it: &Claim| {
+            is_undecided(it)
+                && Code::of(&it.metadata).is_none_or(|old| !old.is_erasure() && old != code)
+        };
+        self.with_claims(root, |claims| claims.iter().all(is_fit) && claims.iter().any(changes))
+    }
+
+    pub(super) fn convert(&mut self, root: &Cid, code: Code, out: &mut Vec<Change>) {
+        self.edit_claims(root, out, |claim| {
+            if is_undecided(claim) {
+                claim.metadata.insert(AUTO_KEY.to_owned(), code.to_string());
+            }
+        });
+    }
+
+    /// The code for a new claim with so many replicas that names none. It shares an automatic layout, so that repeating a
+    /// request undoes nothing. If the content fits no worker, it shares any.
+    pub fn automatic_code(&self, root: &Cid, replicas: u16, is_too_large: bool) -> Option<Code> {
+        if !is_too_large && !self.has_readable_layout(root, &BTreeSet::new()) {
+            return None;
+        }
+        let shared = self.with_claims(root, |claims| {
+            let offered = claims.iter().filter(|it| is_too_large || is_undecided(it));
+            offered
+                .filter_map(Claim::scheme)
+                .map(|it| it.code)
+                .find(|code| code.can_replace(replicas))
+        });
+        shared.or(is_too_large.then_some(Code::NONE))
+    }
+
+    /// The pins that have never been complete, and of which a holder has run out of space.
+    pub fn pins_without_space(&self) -> impl Iterator<Item = Pin> {
+        let is_full = |pin: &Pin| {
+            pin.replicas
+                .iter()
+                .any(|(_, it)| it.state.reason_after(ReplicaState::DISCARDED_NEW).is_some())
+        };
+        self.new_failed_pins().filter(is_full)
+    }
+
+    /// The code that the policy wants for a pin.
+    pub fn settled_code(&self, pin: &Pin, now_ms: u64) -> Option<Code> {
+        let (config, root) = (self.config()?, &pin.spec.cid);
+        let (code, after_ms) =
+            (Code::from_number(config.get(Key::ErasureCode)?)?, config.number(Key::ErasureAfter));
+        let is_settled = |claim: &Claim| {
+            let scheme = Scheme::new(code, (1, 1), claim.constraint.clone());
+            claim.created_ms.saturating_add(after_ms) <= now_ms
+                && check_scheme(self, &scheme).is_ok()
+        };
+        let is_due = pin.spec.size_bytes? >= config.number(Key::ErasureSize)
+            && pin.spec.expires_ms.is_none_or(|at_ms| at_ms > now_ms.saturating_add(after_ms))
+            && !self.lacks_replicas(root, u16::MAX)
+            && self.may_convert(root, code)
+            && self.claims(root).iter().all(is_settled);
+        is_due.then_some(code)
+    }
+}
