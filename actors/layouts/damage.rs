@@ -1,7 +1,6 @@
 //! Names the files of a pin that cannot be read. It reads blocks with links, and only locates the others.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -37,6 +36,12 @@ enum Found {
     Leaf,
     /// It can be read, and may have links.
     Node,
+}
+
+enum Work {
+    Check(Found),
+    /// A directory of which so many entries have been listed.
+    List(u64, Box<DirectoryCursor>),
 }
 
 struct Search<'a> {
@@ -134,58 +139,56 @@ impl Search<'_> {
         Ok(Some(entries))
     }
 
-    /// Depth first. The entries before `after` are only counted.
-    async fn page(&self, root: Cid, after: u64) -> Result<DamagePage, Failure> {
-        enum Work {
-            Check(String, Cid, Found),
-            List(Arc<str>, Cid, Box<DirectoryCursor>),
-        }
+    /// Depth first, from the entry at the position `from`.
+    async fn page(&self, root: Cid, from: &[u64]) -> Result<DamagePage, Failure> {
         let found = self.find(&[(root, None)]).await?[0];
-        let (mut stack, mut page) =
-            (vec![(0, Work::Check(root.to_string(), root, found))], DamagePage::default());
-        let (mut number, mut until) = (0, Instant::now() + PAGE_TIME);
-        while let Some((depth, work)) = stack.pop() {
-            if number <= after {
-                until = Instant::now() + PAGE_TIME;
-            } else if page.items.len() >= PAGE_MAX || Instant::now() >= until {
-                return Ok(DamagePage { next: Some(number), ..page });
-            }
-            let is_new = number >= after;
-            number += 1;
-            let damaged = match work {
-                Work::Check(_, _, Found::Leaf) => None,
-                Work::Check(path, cid, Found::Lost) => Some((path, cid)),
-                Work::Check(path, cid, Found::Node) => {
+        let mut stack = vec![(Vec::new(), root.to_string(), root, Work::Check(found))];
+        let (mut page, until) = (DamagePage::default(), Instant::now() + PAGE_TIME);
+        while let Some((position, path, cid, work)) = stack.pop() {
+            let is_full = page.items.len() >= PAGE_MAX || Instant::now() >= until;
+            let is_damaged = match work {
+                Work::Check(_) if is_full && *position > *from => {
+                    return Ok(DamagePage { next: Some(position), ..page });
+                }
+                Work::Check(Found::Leaf) => false,
+                Work::Check(Found::Lost) => true,
+                Work::Check(Found::Node) => {
                     let block = self.read(cid).await?;
                     let is_directory = Resolved::of_block(cid, &block)
                         .is_ok_and(|it| it.kind == EntryKind::Directory);
-                    if is_directory && depth < TREE_DEPTH_MAX {
+                    if is_directory && position.len() < TREE_DEPTH_MAX {
                         stack.push((
-                            depth,
-                            Work::List(path.into(), cid, Box::new(DirectoryCursor::new(cid))),
+                            position,
+                            path,
+                            cid,
+                            Work::List(0, Box::new(DirectoryCursor::new(cid))),
                         ));
                         continue;
                     }
-                    (is_new && self.is_damaged(cid, block).await?).then_some((path, cid))
+                    self.is_damaged(cid, block).await?
                 }
-                Work::List(path, cid, mut cursor) => match self.entries(&mut cursor).await? {
-                    None => Some((path.to_string(), cid)),
-                    Some(entries) if entries.is_empty() => None,
+                Work::List(listed, mut cursor) => match self.entries(&mut cursor).await? {
+                    None => true,
+                    Some(entries) if entries.is_empty() => false,
                     Some(entries) => {
+                        let rest = Work::List(listed + entries.len() as u64, cursor);
+                        let entries =
+                            (listed..).map(|at| [&position[..], &[at]].concat()).zip(entries);
+                        let entries = Vec::from_iter(
+                            entries.filter(|(at, _)| **at >= *from || from.starts_with(at)),
+                        );
                         let found =
-                            self.find(&Vec::from_iter(entries.iter().map(|it| it.1))).await?;
-                        stack.push((depth, Work::List(Arc::clone(&path), cid, cursor)));
-                        let check = |((name, (cid, _)), found)| {
-                            (depth + 1, Work::Check(format!("{path}/{name}"), cid, found))
+                            self.find(&Vec::from_iter(entries.iter().map(|(_, it)| it.1))).await?;
+                        stack.push((position, path.clone(), cid, rest));
+                        let check = |((at, (name, (cid, _))), found)| {
+                            (at, format!("{path}/{name}"), cid, Work::Check(found))
                         };
                         stack.extend(entries.into_iter().zip(found).rev().map(check));
-                        None
+                        continue;
                     }
                 },
             };
-            page.items.extend(
-                damaged.filter(|_| is_new).map(|(path, cid)| DamagedPath { path, cid: cid.into() }),
-            );
+            page.items.extend(is_damaged.then(|| DamagedPath { path, cid: cid.into() }));
         }
         Ok(page)
     }
@@ -207,7 +210,10 @@ impl Handles<ops::PinDamage, Caller> for Layouts {
         }
         let blocks =
             Blocks { purpose: Purpose::Warm, ..blocks_of(&self.ctx, pin.cid, caller).await };
-        Box::pin(Search { service: self, blocks }.page(cid.public().to_cid(), after.unwrap_or(0)))
-            .await
+        Box::pin(
+            Search { service: self, blocks }
+                .page(cid.public().to_cid(), &after.unwrap_or_default()),
+        )
+        .await
     }
 }

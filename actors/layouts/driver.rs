@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use futures_util::future::{join, join5};
+use futures_util::future::{join3, join5};
 use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::accounts::Accounts;
@@ -25,7 +25,9 @@ use tokio::time::Instant;
 use crate::Layouts;
 use crate::builder::{ANSWER_AFTER, run_builds};
 use crate::check::check_release;
+use crate::inputs::locate_inputs;
 use crate::locate::read_lists;
+use crate::memory::Retry;
 use crate::policy::{convert_settled_pins, spread_large_pins};
 
 /// Builds and checks that run concurrently in the cluster.
@@ -69,7 +71,11 @@ impl Service for Layouts {
             watch(&self.ctx, &changed),
             run_builds(self),
             read_lists(self),
-            join(spread_large_pins(&self.ctx), convert_settled_pins(&self.ctx)),
+            join3(
+                spread_large_pins(&self.ctx),
+                convert_settled_pins(&self.ctx),
+                locate_inputs(self),
+            ),
         )
         .await;
     }
@@ -115,7 +121,7 @@ fn due(service: &Layouts) -> Vec<String> {
                 |failures| failures >= ATTEMPTS_NOTABLE && layout.phase == Phase::Building(None);
             let key = layout.root.clone().map(|root| (root, layout.scheme.clone()));
             key.and_then(|key| retries.get(&key))
-                .is_some_and(|(failures, at)| *at > Instant::now() && !is_reset(*failures))
+                .is_some_and(|it| it.at > Instant::now() && !is_reset(it.failures))
         };
         let due = state
             .layouts()
@@ -134,7 +140,8 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         Some((work_on(state, id, layout)?, (layout.root.clone()?, layout.scheme.clone())))
     });
     let Some((work, key)) = work.filter(|_| ctx.is_leader()) else { return };
-    let (root, failures) = (&key.0, service.retries.read(|all| all.get(&key).map_or(0, |it| it.0)));
+    let (root, retry) = (&key.0, service.retries.read(|all| all.get(&key).copied()));
+    let (failures, was_full) = retry.map_or((0, false), |it| (it.failures, it.was_full));
     let result = match work {
         Work::Build => have_built(ctx, id, root, failures).await,
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
@@ -149,17 +156,24 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     };
     tracing::warn!(%root, ?stopped, "the layout of a pin was not changed; retrying");
     // An attempt reads all the content up to the point where it fails, and one that does not fit fills the members.
+    let is_full = matches!(stopped, Stopped::Full(_));
     let (failures, factor, op) = match stopped {
-        Stopped::Failed(reason) => (failures + 1, failures.min(2), LayoutOp::Fail(id, reason)),
-        Stopped::Full(reason) if failures == 0 => (1, 0, LayoutOp::Fail(id, reason)),
-        Stopped::Full(reason) => (
+        Stopped::Full(reason) if was_full => (
             ATTEMPTS_NOTABLE.max(failures + 1),
             failures.min(10).pow(2),
             LayoutOp::Discard(id, reason),
         ),
+        Stopped::Failed(reason) | Stopped::Full(reason) => {
+            (failures + 1, failures.min(2), LayoutOp::Fail(id, reason))
+        }
     };
     let pause = backoff(failures, RETRY_FIRST, RETRY_MAX).max(begun.elapsed() * factor);
-    service.retries.write(|all| all.insert(key, (failures, Instant::now() + pause)));
+    service.retries.write(|all| {
+        all.insert(
+            key,
+            Retry { failures, was_full: was_full || is_full, at: Instant::now() + pause },
+        )
+    });
     if failures >= ATTEMPTS_NOTABLE && matches!(work, Work::Build) && commit(ctx, op).await.is_err()
     {
         tokio::time::sleep(RETRY_FIRST).await;

@@ -7,6 +7,7 @@ mod builder;
 mod check;
 mod damage;
 mod driver;
+mod inputs;
 mod locate;
 mod memory;
 mod policy;

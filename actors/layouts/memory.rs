@@ -25,6 +25,15 @@ pub(crate) struct Build {
     pub(crate) asked: Instant,
 }
 
+#[derive(Clone, Copy)]
+pub(crate) struct Retry {
+    /// In a row.
+    pub(crate) failures: u32,
+    /// Whether one of them was for lack of space or quota.
+    pub(crate) was_full: bool,
+    pub(crate) at: Instant,
+}
+
 pub struct Layouts {
     pub(crate) ctx: Arc<Context>,
     /// Where both are needed, the state is locked first.
@@ -39,8 +48,8 @@ pub struct Layouts {
     pub(crate) rebuilds: Semaphore,
     pub(crate) builds: Shared<BTreeMap<LayoutId, Build>>,
     pub(crate) build_added: Notify,
-    /// On the leader: the failures in a row of the work on a root's layouts with a scheme, and when it is tried again.
-    pub(crate) retries: Shared<BTreeMap<(Cid, Scheme), (u32, Instant)>>,
+    /// On the leader: the failed work on a root's layouts, by their scheme.
+    pub(crate) retries: Shared<BTreeMap<(Cid, Scheme), Retry>>,
 }
 
 impl Layouts {

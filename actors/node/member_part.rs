@@ -46,6 +46,7 @@ use crate::service::ServiceRef;
 use crate::shared::Shared;
 use crate::supervision::{ChildSpec, Signal};
 use crate::tasks::full_store::FullStore;
+use crate::tasks::locating::Locating;
 use crate::tasks::{runner, scheduler};
 use crate::{consensus, index};
 
@@ -304,6 +305,7 @@ impl ClusterPart {
             follow: refs.follow.clone(),
             pusher: refs.pusher.clone(),
             scheduler: refs.scheduler.clone(),
+            locating: Locating::default(),
             runner: refs.runner.clone(),
             heard,
             planner,
@@ -348,9 +350,10 @@ impl ClusterPart {
     }
 
     pub(super) fn scheduler(&self, world: &World) -> scheduler::Deps {
-        let Cluster { node, consensus, requests, rpc, runner, outlook, .. } = self.cluster.clone();
+        let Cluster { node, consensus, requests, rpc, runner, outlook, locating, .. } =
+            self.cluster.clone();
         let (runner, clock) = (runner.recipient(), Arc::clone(&world.clock));
-        scheduler::Deps { node, consensus, requests, rpc, runner, clock, outlook }
+        scheduler::Deps { node, consensus, requests, rpc, runner, clock, outlook, locating }
     }
 
     pub(super) fn index(&self, flush_ms: u64, service: &Arc<dyn NodeService>) -> index::Deps {

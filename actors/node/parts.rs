@@ -54,6 +54,7 @@ use crate::ports::remote::RemoteClients;
 use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Webhook};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Tree};
+use crate::tasks::locating::Locating;
 use crate::tasks::runner::RunnerActor;
 use crate::tasks::scheduler::SchedulerActor;
 
@@ -160,6 +161,8 @@ pub struct Cluster {
     pub arrivals: Shared<Arrivals>,
     /// Who waits for a pin.
     pub pin_news: PinNews,
+    /// The tasks whose inputs the scheduler wants located.
+    pub locating: Locating,
     /// When bulks make way for them.
     pub right_of_way: RightOfWay,
     /// Makes what this node holds match what it is asked to hold; it runs on masters and workers.

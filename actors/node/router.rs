@@ -84,15 +84,12 @@ impl Router {
     }
 
     async fn serve_path(&self, first: Cid, path: DagPath) -> Response {
-        asked(
-            self.ipfs
-                .ask(ServeBlocks {
-                    cids: vec![first],
-                    path: Some(path),
-                    bytes_max: self.block_answers.bytes_max(),
-                })
-                .await,
-        )
+        self.serve_blocks(vec![first], Some(path)).await
+    }
+
+    async fn serve_blocks(&self, cids: Vec<Cid>, path: Option<DagPath>) -> Response {
+        let bytes_max = self.block_answers.bytes_max();
+        asked(self.ipfs.ask(ServeBlocks { cids, path, bytes_max }).await)
     }
 
     /// Passes on what comes in until the network closes its end.
@@ -246,15 +243,9 @@ impl Router {
             Request::ViewRecords { index, after } => {
                 self.view_part(from, index, After::Record(after)).await
             }
-            Request::Blocks { cids } | Request::PrivateBlocks { cids, .. } => asked(
-                self.ipfs
-                    .ask(ServeBlocks {
-                        cids,
-                        path: None,
-                        bytes_max: self.block_answers.bytes_max(),
-                    })
-                    .await,
-            ),
+            Request::Blocks { cids } | Request::PrivateBlocks { cids, .. } => {
+                self.serve_blocks(cids, None).await
+            }
             Request::Path { root, names, from } => self.serve_path(from, (root, names)).await,
             Request::Have { cids } | Request::PrivateHave { cids, .. } => {
                 asked(self.ipfs.ask(ServeHave { cids }).await)

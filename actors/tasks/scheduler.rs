@@ -28,6 +28,7 @@ use crate::news::News;
 use crate::ports::Clock;
 use crate::shared::Shared;
 use crate::supervision::{Answer, Ctx, Recipient, supervised};
+use crate::tasks::locating::Locating;
 use crate::tasks::messages::{CheckInCame, EndingsCame, NoticeCame};
 
 #[cfg(feature = "chaos")]
@@ -63,6 +64,8 @@ pub struct Deps {
     pub clock: Arc<dyn Clock>,
     /// Who is not heard of.
     pub outlook: Outlook,
+    /// Finds the holders of inputs that are in parts.
+    pub locating: Locating,
 }
 
 /// Somebody has changed the table.
@@ -178,7 +181,11 @@ impl SchedulerActor {
             });
         let (check_ins, replies): (Vec<_>, Vec<_>) = self.next_check_ins().unzip();
         let endings = mem::take(&mut self.endings);
-        let round = leading.with(|scheduler, sight| scheduler.plan(sight, &check_ins, &endings));
+        let round = leading.with(|scheduler, sight| {
+            let round = scheduler.plan(sight, &check_ins, &endings);
+            self.deps.locating.exchange(&mut scheduler.locality);
+            round
+        });
         self.leading = Some(leading);
         self.planned.tell();
         let waiting: Vec<Waiting> = check_ins.into_iter().zip(replies).collect();

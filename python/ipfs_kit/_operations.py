@@ -61,6 +61,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
@@ -110,6 +111,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -551,7 +554,7 @@ class Operations:
         Runs ``cluster.describe``. Only for masters and workers.
 
         :return: A result with ``constrained_pins``, ``lease_ms``, ``members``, ``omitted_members``, ``pins``,
-            ``rebalance_bytes_s``, ``repair_grace_ms``, ``shards``, ``unsized_pins``.
+            ``rebalance_bytes_s``, ``repair_grace_ms``, ``unsized_pins``.
         """
 
     @forwarded
@@ -1470,6 +1473,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
@@ -1515,6 +1519,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -1558,6 +1564,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
@@ -1600,6 +1607,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -1645,6 +1654,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
@@ -1690,6 +1700,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -1736,6 +1748,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
@@ -1781,6 +1794,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -1884,6 +1899,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
@@ -1926,6 +1942,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -2338,6 +2356,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        size_bytes: int | None = None,
         source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered", "site"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
@@ -2383,6 +2402,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param size_bytes: The size of the files, if it is known. Content that is larger than the receiving node is
+            then spread.
         :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
             that interface's.
         :param trickle: Use the trickle layout for files.
@@ -2939,6 +2960,17 @@ class Operations:
         :param cid: The root CID of the DAG.
         :param prefix: Only claims whose name begins with this.
         :return: A result with ``count``, ``items``.
+        """
+
+    @forwarded
+    def pin_damage(self, cid: str, *, after: Sequence[int] | None = None, correlation_id: str | None = None) -> Result:
+        """List the files of a pin that cannot be read (paginated).
+
+        Runs ``pin.damage``.
+
+        :param cid: The pin's root.
+        :param after: ``next`` of the previous page.
+        :return: A result with ``items``, ``next``.
         """
 
     @forwarded

@@ -12,7 +12,6 @@ use ipfs_kit_actors::content::leases::{
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, ParsedCid};
-use ipfs_kit_core::layout;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::LayoutPlan;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinAddRequest, PinInfo, PinsStatusRequest};
@@ -161,9 +160,6 @@ async fn keep_parts(
 ) -> Result<Added, Failure> {
     let mut wish =
         PinAddRequest { origin: Some(ctx.cluster.node), ..pin_of(ctx, imported, options) };
-    if layout::Code::of(&wish.metadata).is_none() {
-        wish.metadata.insert(layout::AUTO_KEY.to_owned(), scheme.code.to_string());
-    }
     if !scheme.code.is_erasure() {
         // The defaults may have changed since the import began.
         (wish.replicas_min, wish.replicas_max) = (Some(scheme.replicas.0), Some(scheme.replicas.1));

@@ -30,6 +30,7 @@ struct Histogram {
     buckets: BTreeMap<Bucket, (u64, u128)>,
     unsized_pins: u64,
     constrained_pins: u64,
+    shards: u64,
     after: Option<Cid>,
 }
 
@@ -42,6 +43,7 @@ impl Histogram {
             (self.after, seen) = (Some(pin.spec.cid.clone()), seen + 1);
             // The first shard stands for its group.
             let group = state.layouts().coded_group(&pin.spec.cid).filter(|it| it.len() > 1);
+            self.shards += u64::from(group.is_some());
             if group.is_some_and(|it| it[0] != pin.spec.cid) {
                 continue;
             }
@@ -130,6 +132,7 @@ impl Handles<ops::ClusterDescribe, Caller> for Context {
             pins: histogram.groups(),
             unsized_pins: histogram.unsized_pins,
             constrained_pins: histogram.constrained_pins,
+            shards: histogram.shards,
         })
     }
 }

@@ -54,7 +54,7 @@ mod replica_progress;
 pub mod replica_wait;
 pub mod roles;
 mod settings;
-mod small_files;
+pub mod small_files;
 mod streams;
 pub mod swarm;
 pub mod tasks;

@@ -1,6 +1,6 @@
 //! Validating a request to pin, and filling in its defaults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -12,7 +12,7 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::layout::{self, Scheme};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
-use ipfs_kit_core::pin::{PinSpec, SharedPin, direct};
+use ipfs_kit_core::pin::{Pin, PinSpec, direct};
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::remote::marks;
 use ipfs_kit_core::replicas::groups::{Fit, SPREAD_BYTES_MIN, Shortage, check_scheme, fit};
@@ -26,10 +26,12 @@ use crate::{Context, failure};
 /// What a request asks of a cluster in this state, within its bounds.
 pub fn wanted(
     ctx: &Context,
-    request: PinAddRequest,
+    mut request: PinAddRequest,
     state: &ClusterState,
     now_ms: u64,
 ) -> Result<(PinSpec, Constraint), Failure> {
+    // Clients send back what they have read, also for another root or other replicas.
+    request.metadata.remove(layout::AUTO_KEY);
     check_pinnable(&request.cid)?;
     check_reserved(&request.metadata)?;
     if request.direct && !state.level().has(Feature::DirectPins) {
@@ -121,15 +123,13 @@ fn check_layout(
 /// Gives a claim that names no layout the one that its root has or needs.
 pub(crate) fn choose_layout(
     (state, fleet): (&ClusterState, &Fleet<'_>),
-    usage: &BTreeMap<NodeId, Usage>,
+    (usage, away): (&BTreeMap<NodeId, Usage>, &BTreeSet<NodeId>),
     source: Source,
     spec: &mut PinSpec,
     constraint: &Constraint,
 ) {
-    let is_decided =
-        [layout::LAYOUT_KEY, layout::AUTO_KEY].iter().any(|key| spec.metadata.contains_key(*key));
     // A recovered replica may be all that is left, whatever layouts the backup has.
-    if is_decided
+    if spec.metadata.contains_key(layout::LAYOUT_KEY)
         || source == Source::Recovered
         || spec.replicas_max == 0
         || direct::is_direct(&spec.metadata)
@@ -137,25 +137,17 @@ pub(crate) fn choose_layout(
     {
         return;
     }
-    let known = state.pins().get(&spec.cid).map(SharedPin::read);
-    let is_whole = known.as_ref().is_some_and(|it| {
-        !direct::is_shallow(&it.spec.metadata) && it.pinned_on().next().is_some()
+    let wish =
+        Scheme::new(layout::Code::NONE, (spec.replicas_min, spec.replicas_max), constraint.clone());
+    let is_whole =
+        |pin: Pin| !direct::is_shallow(&pin.spec.metadata) && pin.pinned_on().next().is_some();
+    let is_too_large = state.dag_bytes(&spec.cid).max(spec.size_bytes).is_some_and(|bytes| {
+        bytes > SPREAD_BYTES_MIN
+            && !state.pins().get(&spec.cid).is_some_and(|it| is_whole(it.read()))
+            && fit(state, fleet, &wish, bytes, |node| Some(usage.get(&node)?.max_bytes))
+                == Fit::Spread
     });
-    let is_too_large =
-        known.and_then(|it| it.spec.size_bytes).max(spec.size_bytes).is_some_and(|bytes| {
-            let scheme = || {
-                Scheme::new(
-                    layout::Code::NONE,
-                    (spec.replicas_min, spec.replicas_max),
-                    constraint.clone(),
-                )
-            };
-            !is_whole
-                && bytes > SPREAD_BYTES_MIN
-                && fit(state, fleet, &scheme(), bytes, |node| Some(usage.get(&node)?.max_bytes))
-                    == Fit::Spread
-        });
-    if let Some(code) = state.automatic_code(&spec.cid, spec.replicas_max, is_too_large) {
+    if let Some(code) = state.automatic_code(&spec.cid, &wish, away, is_too_large) {
         spec.metadata.insert(layout::AUTO_KEY.to_owned(), code.to_string());
     }
 }

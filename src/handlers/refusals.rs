@@ -16,7 +16,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
-use ipfs_kit_core::layout::{self, AUTO_KEY, LAYOUT_KEY, PART_KEY, SPLIT_KEY, WHOLE};
+use ipfs_kit_core::layout::{self, LAYOUT_KEY, PART_KEY, SPLIT_KEY, WHOLE};
 use ipfs_kit_core::pin::{direct, network};
 use ipfs_kit_store::blocks::{LeaseError, PutError};
 use ipfs_kit_supervision::AskError;
@@ -38,13 +38,10 @@ pub(crate) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), 
             failure(Code::Usage, format!("the metadata key {key} is reserved")).hint("omit it")
         );
     }
-    for key in [LAYOUT_KEY, AUTO_KEY] {
-        if let Some(Err(error)) =
-            metadata.get(key).filter(|it| *it != WHOLE).map(|it| it.parse::<layout::Code>())
-        {
-            return Err(failure(Code::Usage, format!("the metadata {key} is invalid: {error}"))
-                .hint("use whole, spread, or a code such as 4+2"));
-        }
+    let layout = metadata.get(LAYOUT_KEY).filter(|value| *value != WHOLE);
+    if let Some(Err(error)) = layout.map(|value| value.parse::<layout::Code>()) {
+        return Err(failure(Code::Usage, format!("the metadata {LAYOUT_KEY} is invalid: {error}"))
+            .hint("use whole, spread, or a code such as 4+2"));
     }
     network::check(metadata).map_err(|error| {
         failure(Code::Usage, error.to_string())

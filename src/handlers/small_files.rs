@@ -125,7 +125,7 @@ pub(crate) async fn cached_list(
 }
 
 /// A file of at most so many bytes with a JSON list of texts.
-pub(crate) async fn load_list(
+pub async fn load_list(
     ctx: &Context,
     cid: &Cid,
     max: usize,

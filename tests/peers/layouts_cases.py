@@ -133,10 +133,13 @@ def a_damaged_pin_names_its_files(network):
         for pair in itertools.combinations(cluster.workers, 2):
             with cluster.without(*pair):
                 wait_for("both are away", lambda: cluster.away() == 2)
-                damaged = [it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)]
+                damaged = [
+                    it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)
+                ]
                 for path in (f"{cid}/{name}" for name in names):
                     is_named = any(f"{path}/".startswith(f"{it}/") for it in damaged)
                     assert is_named == (master.run("cat", path, check=False) is None), (path, damaged[:9])
+                assert len(set(damaged)) == len(damaged)
                 partly += len(damaged) > 1
         master.run("pin", "rm", cid)
     assert partly
@@ -188,6 +191,35 @@ def a_build_that_does_not_fit_frees_its_parts(network):
     assert [it["parts"] for it in cluster.pin(cid)["layouts"]] == [0]
 
 
+def tasks_run_where_their_part_is(network):
+    cluster, tree = Cluster(network, 4, 64 * MIB), network.path()
+    tree.mkdir()
+    for number in range(24):
+        (tree / f"{number:02}").write_bytes(os.urandom(MIB))
+    master, cid = cluster.master, cluster.master.add(tree, "--spread", "--replicas", 1)
+    cluster.stored_bytes()
+    names = {member["node"]: member["name"] for member in master.json("node", "ls")}
+    files, holders = [it["cid"] for it in master.json("ls", cid)], [set() for _ in range(24)]
+    for worker in cluster.workers:
+        name = worker.json("status")["name"]
+        # Only the blocks that no pin needs can be removed.
+        for near, file in zip(holders, files, strict=True):
+            if "E_NOT_FOUND" not in worker.error("block", "rm", file):
+                near.add(name)
+    assert all(len(near) == 1 for near in holders), holders
+
+    def workers_of(*options):
+        master.run("task", "run", *options, "--watch")
+        task = max(it["id"] for it in master.json("task", "ls"))
+        return [names[item["node"]] for item in master.json("task", "items", task)]
+
+    for number in range(0, 24, 3):
+        assert set(workers_of("retrieve", "--input", f"{cid}/{number:02}")) == holders[number]
+    # Later items go to whichever worker is idle.
+    workers = workers_of("analyze", "--each", cid)
+    assert all({workers[holders.index(near)]} == near for near in holders), (workers, holders)
+
+
 def a_backup_that_lacks_a_pin_is_restored(network):
     (cluster, file, _), backup = small_cluster(network, 6, timeout="1s"), network.path()
     os.truncate(file, file.stat().st_size // 2)
@@ -203,13 +235,14 @@ def a_backup_that_lacks_a_pin_is_restored(network):
 
     lost = cluster.workers.pop()
     lost.kill()
-    cluster.restore(backup)
-    wait_for("the pins are recovered", lambda: len(cluster.master.json("pin", "ls")) >= 3)
-    cluster.wait_for_layout(second, "4+2", 1)
-    cluster.wait_for_layout(spread, "spread", 1)
-    assert sorted(pin["cid"] for pin in cluster.master.json("pin", "ls")) == sorted([first, *expected])
-    for worker in cluster.workers:
-        wait_for("its manifests are kept", lambda it=worker: len(it.call("pin.local.ls")["items"]) == 0)
+    for _ in range(2):
+        cluster.restore(backup)
+        wait_for("the pins are recovered", lambda: len(cluster.master.json("pin", "ls")) >= 3)
+        cluster.wait_for_layout(second, "4+2", 1)
+        cluster.wait_for_layout(spread, "spread", 1)
+        for worker in cluster.workers:
+            wait_for("its parts are kept", lambda it=worker: not it.call("pin.local.ls")["items"])
+        assert sorted(pin["cid"] for pin in cluster.master.json("pin", "ls")) == sorted([first, *expected])
     cluster.master.run("pin", "rm", first)
     cluster.add_worker()
     cluster.wait_for_layout(second, "4+2", 2)
@@ -239,6 +272,7 @@ CASES = [
     a_fetch_from_kubo_streams_through_a_small_node,
     a_pin_is_converted_and_converted_back,
     lost_shards_are_rebuilt,
+    tasks_run_where_their_part_is,
     a_damaged_pin_names_its_files,
     what_fits_no_worker_is_spread,
     large_pins_are_coded_once_they_have_settled,

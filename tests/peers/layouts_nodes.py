@@ -36,7 +36,9 @@ def large_file(path: Path, mib: int) -> str:
 class Cluster:
     """One master, and workers in a zone each. No node caches, so every read reaches the holders."""
 
-    def __init__(self, network: Network, workers: int, capacity_bytes: int, repair_grace: str = "1h", timeout: str = "30s") -> None:
+    def __init__(
+        self, network: Network, workers: int, capacity_bytes: int, repair_grace: str = "1h", timeout: str = "30s"
+    ) -> None:
         self.network, self.capacity_bytes = network, capacity_bytes
         self.settings = {
             "IPFS_KIT_CACHE_MAX": "0B",
@@ -68,7 +70,7 @@ class Cluster:
         """Replaces the master, and brings the workers back one after the other."""
         for node in self.master, *self.workers:
             node.kill()
-        self.master = self.init("m2", "--role", "master")
+        self.master = self.init(f"m{next(self.numbers)}", "--role", "master")
         self.master.run("cluster", "restore", backup)
         self.master.up()
         for worker in self.workers:

@@ -351,8 +351,10 @@ impl Table {
             | Entry::Retained(..)
             | Entry::Discarded(_) => self.expiries.remove(&cid),
             Entry::Expiry(_, at_ms) => self.expiries.insert(cid.clone(), at_ms),
-            // That of an own pin belongs to an earlier epoch.
-            Entry::Held(_) | Entry::Direct(_) if self.granted(&cid) == Some(OWN) => {
+            // That of an own pin belongs to an earlier epoch. A part is still one.
+            Entry::Held(_) | Entry::Direct(_)
+                if self.granted(&cid) == Some(OWN) && part_index(self.expiry(&cid)).is_none() =>
+            {
                 self.expiries.remove(&cid)
             }
             Entry::Held(_) | Entry::Direct(_) | Entry::Own(..) => None,

@@ -48,6 +48,7 @@ fn document() -> Document {
         ],
         unsized_pins: 2,
         constrained_pins: 3,
+        shards: 15,
     };
     let transfer = TransferSettings { max_bytes_s: 0, repair_max_bytes_s: 4 << 20 };
     Document::new(&cluster, 125_000_000, &transfer)

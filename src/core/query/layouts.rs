@@ -70,7 +70,8 @@ pub(super) fn claim_status(
     root: &Cid,
     claim: &Claim,
 ) -> Option<(PinStatusKind, bool)> {
-    let (id, layout) = state.layouts().target(root, &claim.scheme()?)?;
+    let scheme = claim.scheme().filter(|_| !state.relies_on_replicas(root, claim))?;
+    let (id, layout) = state.layouts().target(root, &scheme)?;
     let is_kept =
         layout.is_complete() && (state.is_intact(id, away) || !state.has_lost_content(layout));
     Some((health(state, away, (id, layout)).0, is_kept))
@@ -90,8 +91,9 @@ pub(super) fn pin_health(
     }
     state.layouts().of(root).next()?;
     let own = (!layout::is_split(&pin.spec.metadata)).then(own);
-    let (wanted, mut statuses, mut risks, mut pending) =
-        (state.schemes_of(root), Vec::new(), Vec::new(), Vec::new());
+    let asking = state.claims(root).into_iter().filter(|it| !state.relies_on_replicas(root, it));
+    let wanted = BTreeSet::from_iter(asking.filter_map(|it| it.scheme()));
+    let (mut statuses, mut risks, mut pending) = (Vec::new(), Vec::new(), Vec::new());
     for (id, layout) in state.layouts().of(root) {
         let (status, risk) = health(state, away, (id, layout));
         let is_target = wanted.contains(&layout.scheme)

@@ -8,7 +8,7 @@ use crate::cluster::address::is_address;
 use crate::command::{Command, Entry, Op, Outcome, Refusal};
 use crate::constraint::Constraint;
 use crate::id::{NodeId, PeerKey, TokenId};
-use crate::layout::SPLIT_KEY;
+use crate::layout::{AUTO_KEY, PART_KEY, SPLIT_KEY};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::{Member, MemberSpec, RaftStanding, Role};
@@ -333,8 +333,10 @@ fn check_name(name: &str) -> Result<(), Refusal> {
 
 fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
     let long = |text: &String| text.len() > limits::PIN_METADATA_LEN_BYTES_MAX;
-    if metadata.keys().filter(|key| !marks::is_mark(key) && *key != SPLIT_KEY).count()
-        > limits::PIN_METADATA_MAX
+    let is_counted = |key: &&String| {
+        !marks::is_mark(key) && ![AUTO_KEY, PART_KEY, SPLIT_KEY].contains(&key.as_str())
+    };
+    if metadata.keys().filter(is_counted).count() > limits::PIN_METADATA_MAX
         || metadata.iter().any(|(key, value)| long(key) || long(value))
     {
         return Err(out_of_bounds("pin metadata", "at most 32 entries of at most 1024 bytes"));

@@ -22,11 +22,13 @@ mod batch_sizes;
 mod explain;
 mod fleet;
 mod granting;
+pub mod locality;
 mod orders;
 mod workers;
 
 use batch_sizes::BatchSizes;
 use fleet::Fleet;
+use locality::Locality;
 pub use orders::orders;
 use workers::{Workers, takers};
 
@@ -87,6 +89,8 @@ pub struct Scheduler {
     /// When each namespace was served last, in grants.
     served: BTreeMap<String, u64>,
     batch_sizes: BatchSizes,
+    /// Its shell has the inputs located.
+    pub locality: Locality,
     gossip_from_ms: u64,
     look_from_ms: u64,
 }
@@ -102,6 +106,7 @@ impl Scheduler {
             cancelled: BTreeSet::new(),
             served: BTreeMap::new(),
             batch_sizes: BatchSizes::default(),
+            locality: Locality::default(),
             gossip_from_ms: 0,
             look_from_ms: 0,
         }
@@ -128,6 +133,7 @@ impl Scheduler {
         let mut round = Round { reports: checked.chain(gossiped).collect(), ..Round::default() };
         let age_ms = |token| Some(sight.now_ms - self.granted.get(&token)?);
         self.batch_sizes.measure(tasks, &round.reports, age_ms);
+        self.locality.advance(sight.state, sight.now_ms);
         // Not without tasks: no check-in may bring an entry into a cluster whose programs don't all know them.
         let mut is_due = !self.has_committed && !check_ins.is_empty() && !tasks.is_idle();
         if sight.now_ms >= self.look_from_ms {
@@ -138,8 +144,12 @@ impl Scheduler {
         }
         if !tasks.queues().is_empty() && self.has_met_all(sight) {
             let mut fleet = Fleet::of(sight.state, sight.away, &self.workers, &round.reports);
-            round.grants =
-                granting::grants(&mut fleet, &mut self.served, &self.batch_sizes, ROUND_MAX);
+            round.grants = granting::grants(
+                &mut fleet,
+                &mut self.served,
+                (&self.batch_sizes, &mut self.locality),
+                ROUND_MAX,
+            );
             let takers: Vec<NodeId> = fleet.rooms.into_keys().collect();
             self.workers.note_grants(&round.grants, &takers);
         }

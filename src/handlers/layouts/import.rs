@@ -37,7 +37,8 @@ pub(crate) async fn begin_layout(
         !metadata.contains_key(LAYOUT_KEY)
             && ctx.blocks.stat().is_ok_and(|it| it.max_bytes.is_some_and(|max| *bytes > max))
     };
-    let (asked, size_bytes) = (layout::Code::of(metadata), size_bytes.filter(is_too_large));
+    let (asked, size_bytes) =
+        (metadata.get(LAYOUT_KEY).and_then(|it| it.parse().ok()), size_bytes.filter(is_too_large));
     let is_kept = replicas_max.or(replicas_min) != Some(0)
         && !options.only_hash
         && options.pin != Some(false);

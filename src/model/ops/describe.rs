@@ -25,6 +25,10 @@ pub struct ClusterDescription {
     pub unsized_pins: u64,
     /// Number of pins that have a placement constraint.
     pub constrained_pins: u64,
+    /// Number of shards of erasure-coded pins. `pins` has one for each of their groups.
+    #[serde(default, with = "super::later")]
+    #[schemars(with = "u64")]
+    pub shards: u64,
 }
 
 /// What placement knows of a member.

@@ -181,7 +181,7 @@ pub struct PinDamageRequest {
     pub cid: Cid,
     /// `next` of the previous page.
     #[serde(default)]
-    pub after: Option<u64>,
+    pub after: Option<Vec<u64>>,
 }
 
 /// Some of the damage. A page may be empty without being the last.
@@ -189,8 +189,8 @@ pub struct PinDamageRequest {
 pub struct DamagePage {
     /// Files, and directories that cannot be listed.
     pub items: Vec<DamagedPath>,
-    /// The number of entries that have been checked, if there are more.
-    pub next: Option<u64>,
+    /// Where to go on, if there is more: the position of an entry in each directory on its path.
+    pub next: Option<Vec<u64>>,
 }
 
 /// An entry of which some block can be neither read nor rebuilt.

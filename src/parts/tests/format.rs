@@ -70,18 +70,18 @@ fn golden_manifest_that_no_content_can_imitate() {
 #[test]
 fn golden_layouts() {
     let block =
-        |n: usize| Block::raw((0..n * 7919 % 200_003).map(|at| (at * n % 251) as u8).collect());
+        |n: usize| Block::raw((0..n * 79_193 % 600_011).map(|at| (at * n % 251) as u8).collect());
     let blocks = Vec::from_iter((0..60).map(block));
     let root =
-        |code| lists(Split::of(code, 400_000, &blocks).nodes.last().unwrap())[0].cid.to_string();
+        |code| lists(Split::of(code, 1_500_000, &blocks).nodes.last().unwrap())[0].cid.to_string();
     let roots = [Code::NONE, code("4+2"), code("10+4"), code("2+5")].map(root);
     assert_eq!(
         roots,
         [
-            "bafyreici6wsvqyc3qik3om4ewnjzsih2zh4o5gomactor72gwopockw2ry",
-            "bafyreiar4brfruh7bfdjb6ck22y6rzrob6fjsiur5k7agjejuunzjg2rz4",
-            "bafyreieg3nuq6ag2l2gq24p4475tyqe7aefb3ytycdomsgccnjm36lnzce",
-            "bafyreibzj6iskkcpnqrhec5b44xc3adun4belya2nupqhxuntmeys53fqe"
+            "bafyreic2sfwfqglysuvufohrnchbg2rixperm3uem2dvzt3dsxrlt6ajta",
+            "bafyreibefqjo66lsidlvaxqkgwydlkyln6rfxci4c2iyjje3xvcxm62mni",
+            "bafyreicdzfkursrye72g7b2kexbb2aqabvjgym5tywktl7pldfmu7rpy6u",
+            "bafyreiers7n3xpyuz55k4niacearoj7iczxy62va6d3irskhx7xwx2somi"
         ]
     );
 }

@@ -40,7 +40,7 @@ fn one_group(code: Code, blocks: &[Block]) -> (Split, Group) {
 #[test]
 fn any_two_of_six_shards_are_rebuilt_and_no_three() {
     let (split, group) =
-        one_group(code("4+2"), &blocks(1, (0..24).map(|it| it * 7919 * 3 % 200_003)));
+        one_group(code("4+2"), &blocks(1, (0..24).map(|it| it * 7919 * 7 % 450_001)));
     assert!(group.parts()[5].entries().len() > 1);
     for bits in 1_u32..64 {
         let lost = Vec::from_iter((0..6).filter(|shard| bits >> shard & 1 == 1));
@@ -68,7 +68,7 @@ fn repairing_a_shard_reads_four_times_its_bytes() {
 
 #[test]
 fn one_block_needs_only_its_own_range() {
-    let content = blocks(3, [4096; 1000]);
+    let content = blocks(3, [4096; 3000]);
     let (split, group) = one_group(code("4+2"), &content);
     // The last is far away, and is left for another plan.
     let others = [content[505].cid, content[900].cid];

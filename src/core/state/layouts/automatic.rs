@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::claim::{Claim, Owner};
 use crate::cluster::delta::Change;
-use crate::id::Cid;
-use crate::layout::{AUTO_KEY, Code, LAYOUT_KEY, Scheme};
+use crate::id::{Cid, NodeId};
+use crate::layout::{AUTO_KEY, Code, LAYOUT_KEY, Scheme, is_split};
 use crate::pin::{Pin, ReplicaState};
 use crate::replicas::groups::check_scheme;
 use crate::setting::config::Key;
@@ -41,20 +41,46 @@ impl ClusterState {
         });
     }
 
-    /// The code for a new claim with so many replicas that names none. It shares an automatic layout, so that repeating a
-    /// request undoes nothing. If the content fits no worker, it shares any.
-    pub fn automatic_code(&self, root: &Cid, replicas: u16, is_too_large: bool) -> Option<Code> {
-        if !is_too_large && !self.has_readable_layout(root, &BTreeSet::new()) {
-            return None;
+    /// The code for a claim that names none, and has the replicas and the constraint of `wish`. It shares an automatic layout
+    /// that is as safe as those replicas, so that repeating a request undoes nothing. Content that fits no worker shares any.
+    pub fn automatic_code(
+        &self,
+        root: &Cid,
+        wish: &Scheme,
+        away: &BTreeSet<NodeId>,
+        is_too_large: bool,
+    ) -> Option<Code> {
+        if self.layouts.with_root(root).any(|(_, it)| it.until_ms.is_some() && it.scheme == *wish) {
+            // An add has just spread it.
+            return Some(Code::NONE);
         }
-        let shared = self.with_claims(root, |claims| {
-            let offered = claims.iter().filter(|it| is_too_large || is_undecided(it));
-            offered
-                .filter_map(Claim::scheme)
-                .map(|it| it.code)
-                .find(|code| code.can_replace(replicas))
+        let is_safe = |code: &Code| {
+            let scheme = Scheme::new(*code, wish.replicas, wish.constraint.clone());
+            let spare = if code.is_erasure() { wish.replicas.1.saturating_sub(1) } else { 0 };
+            code.can_replace(wish.replicas.1)
+                && self.layouts.target(root, &scheme).is_some_and(|(_, it)| {
+                    is_too_large || !it.is_complete() || self.tolerance(it, away) >= Some(spare)
+                })
+        };
+        let shared = self.layouts.of(root).next().and_then(|_| {
+            self.with_claims(root, |claims| {
+                let offered = claims.iter().filter(|it| is_too_large || is_undecided(it));
+                offered.filter_map(|it| Code::of(&it.metadata)).find(is_safe)
+            })
         });
         shared.or(is_too_large.then_some(Code::NONE))
+    }
+
+    /// Whether a claim's status is that of the root's replicas, which it has not asked to replace.
+    pub(crate) fn relies_on_replicas(&self, root: &Cid, claim: &Claim) -> bool {
+        is_undecided(claim)
+            && self.pins.get(root).is_some_and(|it| !is_split(&it.read().spec.metadata))
+    }
+
+    /// The size of a root's blocks if it has been measured, or else the stated one.
+    pub fn dag_bytes(&self, root: &Cid) -> Option<u64> {
+        let slot = self.pins.slot(root)?;
+        self.claims.sizes.get(slot).or_else(|| self.pins.at(slot)?.read().spec.size_bytes)
     }
 
     /// The pins that have never been complete, and of which a holder has run out of space.
@@ -77,7 +103,7 @@ impl ClusterState {
             claim.created_ms.saturating_add(after_ms) <= now_ms
                 && check_scheme(self, &scheme).is_ok()
         };
-        let is_due = pin.spec.size_bytes? >= config.number(Key::ErasureSize)
+        let is_due = self.dag_bytes(root)? >= config.number(Key::ErasureSize)
             && pin.spec.expires_ms.is_none_or(|at_ms| at_ms > now_ms.saturating_add(after_ms))
             && !self.lacks_replicas(root, u16::MAX)
             && self.may_convert(root, code)

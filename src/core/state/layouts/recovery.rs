@@ -21,17 +21,20 @@ impl ClusterState {
     /// content, which may be removed first.
     pub fn offered_part(&self, list: &Cid, known: u64) -> OfferedPart {
         let since = self.restored().map_or(known, |it| known.min(it.index));
-        let root_of = |claim: Claim| {
+        let lasts = |claim: Claim| {
             let is_recent =
                 claim.owner == Owner::Parts && part_index(&claim.metadata) >= Some(since);
             let layout =
                 self.layouts.get(LayoutId::of_claim(&claim.name).filter(|_| is_recent)?)?;
-            self.pins.get(layout.root.as_ref().filter(|_| layout.until_ms.is_none())?)
+            let root =
+                self.pins.get(layout.root.as_ref().filter(|_| layout.until_ms.is_none())?)?;
+            // Only the holders of a root know whether it was extended after the backup.
+            Some(
+                layout.is_complete()
+                    && (root.read().spec.expires_ms.is_none() || !self.awaits_workers()),
+            )
         };
-        // Only the holders of a root know whether it was extended after the backup.
-        let lasts =
-            |root: &SharedPin| root.read().spec.expires_ms.is_none() || !self.awaits_workers();
-        match self.claims(list).into_iter().filter_map(root_of).map(lasts).max() {
+        match self.claims(list).into_iter().filter_map(lasts).max() {
             None => OfferedPart::Unclaimed,
             Some(true) if !self.lacks_replicas(list, 1) => OfferedPart::Kept,
             Some(_) => OfferedPart::Pending,

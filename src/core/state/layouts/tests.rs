@@ -166,6 +166,27 @@ fn an_automatic_layout_weakens_no_claim() {
 }
 
 #[test]
+fn a_new_claim_shares_an_automatic_layout_only_while_that_is_as_safe_as_its_replicas() {
+    let (mut world, _) = complete();
+    claim(&mut world, "a", None);
+    let revision = world.state.pins()[&root()].read().revision;
+    assert!(is_accepted(&mut world, LayoutOp::Convert(root(), revision, "2+1".parse().unwrap())));
+    let shares = |replicas, constraint: &Constraint, away: &[u64]| {
+        let wish = Scheme::new(layout::Code::NONE, (1, replicas), constraint.clone());
+        world
+            .state
+            .automatic_code(&root(), &wish, &away.iter().copied().map(NodeId).collect(), false)
+            .is_some()
+    };
+    let (anywhere, elsewhere) =
+        (Constraint::default(), Constraint { zones: ["5".into()].into(), ..Constraint::default() });
+    assert!(shares(2, &anywhere, &[]) && shares(1, &anywhere, &[2]));
+    assert!(
+        !shares(3, &anywhere, &[]) && !shares(2, &anywhere, &[2]) && !shares(1, &elsewhere, &[])
+    );
+}
+
+#[test]
 fn a_discarded_build_keeps_its_reason_and_no_part() {
     let (mut world, id) = converting();
     assert!(is_accepted(&mut world, LayoutOp::Discard(id, "full".into())));
@@ -186,10 +207,14 @@ fn an_offered_shard_displaces_only_what_is_incomplete() {
     assert_eq!(holders(&world), [4], "that domain has a complete shard");
     assert!(is_accepted(&mut world, LayoutOp::Hold(NodeId(5), vec![cid(11), cid(13)])));
     assert_eq!(holders(&world), [5]);
-    let offered = |list, known| world.state.offered_part(&cid(list), known);
-    let (now, expected) =
-        (world.state.index(), [OfferedPart::Kept, OfferedPart::Pending, OfferedPart::Unclaimed]);
-    assert_eq!([offered(11, 1), offered(13, 1), offered(11, now)], expected);
+    assert_eq!(
+        world.state.offered_part(&cid(11), 1),
+        OfferedPart::Pending,
+        "a build may be discarded"
+    );
+    let (world, _) = complete();
+    let offered = [1, world.state.index()].map(|known| world.state.offered_part(&cid(11), known));
+    assert_eq!(offered, [OfferedPart::Kept, OfferedPart::Unclaimed]);
 }
 
 #[test]

@@ -205,6 +205,12 @@ impl<'a> Fleet<'a> {
         others.any(|(_, room)| room.is_eligible(&entry.needs)).then_some(failed_on)
     }
 
+    /// Whether a worker can take another item of a task.
+    pub fn fits(&self, task: TaskId, entry: &Entry, node: NodeId) -> bool {
+        self.rooms.get(&node).is_some_and(|room| room.misfit(&entry.needs).is_none())
+            && !self.has_enough(task, &entry.task.spec, node)
+    }
+
     /// Gives an item to the worker with room that holds most of its inputs, or else has least to do. The one on which
     /// it failed last gets it only if no other can.
     pub fn place(
@@ -214,10 +220,7 @@ impl<'a> Fleet<'a> {
         holders: &BTreeMap<NodeId, u64>,
     ) -> Option<(NodeId, Choice)> {
         let last = entry.task.items.get(item.number as usize)?.last_lease().map(|last| last.node);
-        let fits = |node: &NodeId| {
-            self.rooms.get(node).is_some_and(|room| room.misfit(&entry.needs).is_none())
-                && !self.has_enough(item.task, &entry.task.spec, *node)
-        };
+        let fits = |node: &NodeId| self.fits(item.task, entry, *node);
         let suits = |node: &NodeId| Some(*node) != last && fits(node);
         let near = holders.keys().copied().filter(suits);
         let node = near

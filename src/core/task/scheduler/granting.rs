@@ -6,18 +6,49 @@ use std::collections::{BTreeMap, btree_set};
 
 use super::batch_sizes::BatchSizes;
 use super::fleet::Fleet;
+use super::locality::Locality;
 use crate::id::NodeId;
 use crate::task::messages::{Choice, Grant};
 use crate::task::table::Entry;
 use crate::task::{ItemId, TaskId};
 
+/// Ranges of items that are searched for one whose holder has room.
+const RANGES_SEEN_MAX: usize = 64;
+
 /// A queue, as far as this round has got in it.
 struct Cursor<'a> {
     /// The tasks behind the present one.
     rest: btree_set::Iter<'a, (u64, TaskId)>,
-    /// The present one's items before this are granted.
-    from: u32,
+    /// For each range of the present one's items, by its first: those before this are granted.
+    from: BTreeMap<u32, u32>,
     holders: Option<BTreeMap<NodeId, u64>>,
+}
+
+impl Cursor<'_> {
+    /// The first ready item that a holder of its input can take, or else the first of all.
+    fn next_item(
+        &self,
+        fleet: &Fleet,
+        locality: &Locality,
+        task: TaskId,
+        entry: &Entry,
+    ) -> Option<u32> {
+        let (mut from, mut ready) = (0, Vec::new());
+        while ready.len() < RANGES_SEEN_MAX
+            && let Some(number) = entry.next_ready(from)
+        {
+            let (first, end, holders) = locality.range_of(task, number);
+            from = self.from.get(&first).copied().unwrap_or(0);
+            if number >= from {
+                if holders.is_empty() || holders.iter().any(|node| fleet.fits(task, entry, *node)) {
+                    return Some(number);
+                }
+                ready.push(number);
+                from = end;
+            }
+        }
+        ready.first().copied()
+    }
 }
 
 /// A namespace's queues, by their first tasks.
@@ -27,7 +58,7 @@ struct Heads<'a>(BTreeMap<(u64, TaskId), Cursor<'a>>);
 impl<'a> Heads<'a> {
     fn push(&mut self, mut rest: btree_set::Iter<'a, (u64, TaskId)>) {
         if let Some(head) = rest.next() {
-            self.0.insert(*head, Cursor { rest, from: 0, holders: None });
+            self.0.insert(*head, Cursor { rest, from: BTreeMap::new(), holders: None });
         }
     }
 
@@ -35,24 +66,31 @@ impl<'a> Heads<'a> {
     fn grant(
         &mut self,
         fleet: &mut Fleet<'a>,
-        sizes: &BatchSizes,
+        (sizes, locality): (&BatchSizes, &mut Locality),
         grants: &mut Vec<Grant>,
     ) -> Option<()> {
         loop {
             let mut head = self.0.first_entry()?;
             let (task, cursor) = (head.key().1, head.get_mut());
             let entry = fleet.state.tasks().get(task).ok()?;
-            if let Some(number) = entry.next_ready(cursor.from) {
-                let item = ItemId { task, number };
-                let holders = cursor.holders.get_or_insert_with(|| match entry.is_reducing() {
-                    true => BTreeMap::new(),
-                    false => fleet.holders(&entry.task.spec),
-                });
+            if !locality.waits(fleet.state, task, &entry.task.spec)
+                && let Some(number) = cursor.next_item(fleet, locality, task, entry)
+            {
+                let (item, (first, end, near)) =
+                    (ItemId { task, number }, locality.range_of(task, number));
+                let near = BTreeMap::from_iter(near.iter().map(|node| (*node, 1)));
+                let holders = match near.is_empty() || entry.is_reducing() {
+                    false => &near,
+                    true => cursor.holders.get_or_insert_with(|| match entry.is_reducing() {
+                        true => BTreeMap::new(),
+                        false => fleet.holders(&entry.task.spec),
+                    }),
+                };
                 if let Some((node, choice)) = fleet.place(item, entry, holders) {
                     grants.push(Grant { item, node, choice });
                     let room =
                         (sizes.of(task, entry) - 1).min(fleet.batch_room(node, &entry.needs));
-                    for next in followers(entry, number).take(room) {
+                    for next in followers(entry, number).take(room).take_while(|next| *next < end) {
                         if fleet.excluded(entry, next) == Some(node) {
                             break;
                         }
@@ -60,7 +98,7 @@ impl<'a> Heads<'a> {
                         let item = ItemId { task, number: next };
                         grants.push(Grant { item, node, choice: Choice::InBatch(number) });
                     }
-                    cursor.from = grants.last()?.item.number + 1;
+                    cursor.from.insert(first, grants.last()?.item.number + 1);
                     return Some(());
                 }
                 if !fleet.has_room(&entry.needs) {
@@ -89,7 +127,7 @@ fn followers(entry: &Entry, first: u32) -> impl Iterator<Item = u32> {
 pub(super) fn grants(
     fleet: &mut Fleet,
     served: &mut BTreeMap<String, u64>,
-    sizes: &BatchSizes,
+    (sizes, locality): (&BatchSizes, &mut Locality),
     max: usize,
 ) -> Vec<Grant> {
     let mut namespaces = BTreeMap::<&str, Heads>::new();
@@ -105,7 +143,7 @@ pub(super) fn grants(
     while grants.len() < max
         && let Some(((.., name), mut heads)) = turns.pop_first()
     {
-        if heads.grant(fleet, sizes, &mut grants).is_some() {
+        if heads.grant(fleet, (sizes, locality), &mut grants).is_some() {
             served.insert(name.to_owned(), fleet.turns);
             turns.insert((fleet.share(name), Some(fleet.turns), name), heads);
         }
