@@ -554,7 +554,7 @@ class Operations:
         Runs ``cluster.describe``. Only for masters and workers.
 
         :return: A result with ``constrained_pins``, ``lease_ms``, ``members``, ``omitted_members``, ``pins``,
-            ``rebalance_bytes_s``, ``repair_grace_ms``, ``unsized_pins``.
+            ``rebalance_bytes_s``, ``repair_grace_ms``, ``shards``, ``unsized_pins``.
         """
 
     @forwarded

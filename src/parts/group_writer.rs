@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use ipfs_kit_content::cid::{Block, Cid};
 use ipfs_kit_content::private::{self, Audience};
+use reed_solomon_simd::ReedSolomonEncoder;
 
 use crate::code::PARITY_BLOCK_BYTES;
 use crate::group::shard_len;
@@ -37,7 +38,9 @@ pub(crate) struct GroupWriter {
     part_bytes: u64,
     parts: Vec<Part>,
     /// For each data shard, the bytes that have no parity yet.
-    pending: Vec<BytesMut>,
+    pending: Vec<Vec<u8>>,
+    /// It keeps its working memory from one block to the next.
+    encoder: Option<ReedSolomonEncoder>,
     listed: BTreeSet<Cid>,
     /// The sum of the blocks' sizes, with a minimum for each.
     weight: u64,
@@ -54,7 +57,8 @@ impl GroupWriter {
             audience,
             part_bytes: part_bytes.clamp(2, PART_BYTES_MAX),
             parts: (0..).take(code.shards()).map(part).collect(),
-            pending: vec![BytesMut::new(); code.data()],
+            pending: vec![Vec::new(); code.data()],
+            encoder: None,
             listed: BTreeSet::new(),
             weight: 0,
             part_bytes_max: 0,
@@ -123,13 +127,20 @@ impl GroupWriter {
 
     /// Makes the next block of each parity shard.
     fn encode(&mut self, len: usize, parity: &mut Vec<Block>) -> Result<(), Error> {
-        let data = self.pending.iter_mut().map(|pending| {
+        let (data, shards) = (self.code.data(), self.code.parity());
+        let encoder = match &mut self.encoder {
+            Some(encoder) => encoder,
+            none => none.insert(ReedSolomonEncoder::new(data, shards, len)?),
+        };
+        encoder.reset(data, shards, len)?;
+        for pending in &mut self.pending {
             pending.resize(pending.len().max(len), 0);
-            pending.split_to(len)
-        });
-        let encoded = reed_solomon_simd::encode(self.code.data(), self.code.parity(), data)?;
-        for (part, bytes) in self.parts[self.code.data()..].iter_mut().zip(encoded) {
-            let Block { cid, data } = Block::raw(Bytes::from(bytes));
+            encoder.add_original_shard(&pending[..len])?;
+            pending.drain(..len);
+        }
+        let encoded = encoder.encode()?;
+        for (part, bytes) in self.parts[data..].iter_mut().zip(encoded.recovery_iter()) {
+            let Block { cid, data } = Block::raw(Bytes::copy_from_slice(bytes));
             part.push(&cid, len);
             parity.push(Block { cid: private::key(self.audience, &cid), data });
         }

@@ -9,8 +9,9 @@ use ipfs_kit_content::cid::{Block, Cid};
 use crate::code::ALIGNMENT_BYTES;
 use crate::{Entry, Error, Group};
 
-/// Bytes of each shard that are decoded together. Decoding has a fixed cost of 0.2 ms, and slows down on longer ranges.
-const RANGE_BYTES_MAX: u64 = 2 << 20;
+/// Bytes of each shard that are decoded together. Decoding has a fixed cost of 0.2 ms, and takes about four
+/// times K of these in memory.
+const RANGE_BYTES_MAX: u64 = 1 << 20;
 
 /// A block to rebuild: the CID that was asked for, its shard and its entry.
 type Target = (Cid, usize, Entry);

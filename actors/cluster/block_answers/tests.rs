@@ -12,3 +12,14 @@ async fn answers_shrink_while_many_are_unsent() {
     unsent.truncate(window::REQUESTS);
     assert_eq!(answers.bytes_max(), BLOCKS_ANSWER_BYTES_MAX);
 }
+
+#[tokio::test(start_paused = true)]
+async fn hung_reads_delay_the_next_answer_only_briefly() {
+    let (answers, begun) = (BlockAnswers::default(), tokio::time::Instant::now());
+    let hung = (0..READING_MAX).map(|_| answers.count(std::future::pending()));
+    tokio::select! {
+        biased;
+        _ = futures_util::future::join_all(hung) => unreachable!(),
+        _ = answers.count(async { Bytes::new() }) => assert_eq!(begun.elapsed(), READ_WITHIN),
+    }
+}

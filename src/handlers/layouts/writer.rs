@@ -34,7 +34,7 @@ use crate::replica_wait::{Awaited, wait_for_true_copies};
 use crate::{Context, failure};
 
 /// Groups that wait for their holders while the next one is filled.
-const GROUPS_AT_ONCE: usize = 3;
+const GROUPS_AT_ONCE: usize = 2;
 /// After this long a group is placed again, which fails if no member is left for one of its parts.
 const PLACE_EVERY: Duration = Duration::from_secs(30);
 /// How long a part is offered again after every holder has failed. They may be collecting garbage.
