@@ -8,6 +8,7 @@
 mod changes;
 mod direct;
 mod files_root;
+mod layout_mark;
 mod records;
 mod retained;
 #[cfg(test)]
@@ -30,8 +31,9 @@ use crate::shared::Shared;
 use crate::shared::SharedState;
 pub use changes::Changes;
 pub use files_root::FilesRoot;
+pub use layout_mark::{LayoutMark, MARKS};
 use records::{Entry, Table};
-pub use records::{Label, NEVER, PARTS};
+pub use records::{Label, NEVER};
 pub use retained::{SavedAssignments, is_in_view};
 
 const DIR: &str = "holdings";

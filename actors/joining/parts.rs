@@ -11,7 +11,10 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{LAYOUT_KEY, PART_KEY};
 use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
-use ipfs_kit_core::ops::{self, LayoutManifest, OfferedPart, PartOfferRequest, PinClaimsRequest};
+use ipfs_kit_core::ops::{
+    self, CidRequest, LayoutManifest, Line, OfferedPart, PartOfferRequest, PinClaimsRequest,
+    PinsStatusRequest,
+};
 use ipfs_kit_handlers::layouts::recovery::{read_manifest, recover, recovered_scheme};
 use ipfs_kit_handlers::{Context, failure};
 use tokio::time::Instant;
@@ -21,6 +24,8 @@ use crate::request::{caller_of, recovered_user, request_of};
 
 /// How long a part waits for a manifest after the last sign that one may come.
 const UNCLAIMED_FOR: Duration = Duration::from_mins(5);
+
+const DAG_CBOR: u64 = 0x71;
 
 pub(crate) struct FormerParts {
     /// Those that are no manifests.
@@ -39,6 +44,8 @@ impl FormerParts {
         ctx: &Context,
         own: &mut Vec<(Cid, Label)>,
     ) -> Result<(), Failure> {
+        self.mark_lists(ctx, own).await;
+        self.hold_back_roots(ctx, own).await?;
         let parts = Vec::from_iter(own.extract_if(.., |(_, label)| label.part_index().is_some()));
         let mut result = Ok(());
         for page in parts.chunks(BLOCKS_PER_REQUEST_MAX) {
@@ -74,6 +81,43 @@ impl FormerParts {
             }
         }
         result
+    }
+
+    /// A damaged replica, or one that was being released, has lost its mark. As an ordinary pin a shard would get several
+    /// replicas, and take the failure domains of its group. Users can forge a list, so it is never read as a manifest.
+    async fn mark_lists(&mut self, ctx: &Context, own: &mut [(Cid, Label)]) {
+        for (root, label) in own {
+            let may_be_list = label.source() == Source::Recovered
+                && label.metadata.is_empty()
+                && root.public().to_cid().codec() == DAG_CBOR;
+            if may_be_list
+                && (self.content.contains(root) || read_manifest(ctx, root).await.is_ok())
+            {
+                self.content.insert(root.clone());
+                label.metadata.insert(PART_KEY.to_owned(), u64::MAX.to_string());
+            }
+        }
+    }
+
+    /// A split root that the cluster lacks waits for its manifest, because its claim would begin a second layout.
+    async fn hold_back_roots(
+        &self,
+        ctx: &Context,
+        own: &mut Vec<(Cid, Label)>,
+    ) -> Result<(), Failure> {
+        let is_split = |it: &&(Cid, Label)| {
+            it.1.source() == Source::Recovered && it.1.metadata.contains_key(LAYOUT_KEY)
+        };
+        let pins =
+            Vec::from_iter(own.iter().filter(is_split).map(|it| CidRequest { cid: it.0.clone() }));
+        if pins.is_empty() || self.recovering_at.elapsed() >= UNCLAIMED_FOR {
+            return Ok(());
+        }
+        let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins: pins.clone() }).await?;
+        let lacking = pins.into_iter().zip(known.items).filter(|it| !matches!(it.1, Line::Done(_)));
+        let lacking = BTreeSet::from_iter(lacking.map(|it| it.0.cid));
+        own.retain(|(root, _)| !lacking.contains(root));
+        Ok(())
     }
 
     async fn look_into(&mut self, ctx: &Context, list: &Cid) -> Result<(), Failure> {

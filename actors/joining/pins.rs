@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::holdings::{Label, NEVER};
+use ipfs_kit_actors::content::holdings::{Label, LayoutMark, NEVER};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -225,7 +225,7 @@ async fn claim_each(
     let member = cluster.view.read(|view| view.members().get(&cluster.node).cloned());
     let (mut answers, mut pins) = (Vec::new(), Vec::new());
     for ((cid, label), line) in own.into_iter().zip(known.items) {
-        let until_ms = expiries.get(&cid).copied().unwrap_or(NEVER);
+        let until_ms = expiries.get(&cid).copied().map_or(NEVER, LayoutMark::expiry_in);
         match line {
             Line::Done(pin) if is_accounted_for(&pin, &label.0, until_ms, member.as_ref()) => {
                 answers.push((cid, Ok(())))
@@ -234,7 +234,7 @@ async fn claim_each(
                 let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
                 let claims = ctx.ask_for::<ops::PinClaims>(request, caller).await;
                 let mut pin = request_of(ctx, cluster, cid.clone(), label).await;
-                // The root block of a split pin stands for the content.
+                // The mark of a split root is lost while its replica is damaged or being released.
                 let code = known.claims.iter().find_map(|it| it.layout);
                 if let Some(code) = code.filter(|_| pin.direct && pin.source == Source::Recovered) {
                     pin.direct = false;

@@ -7,6 +7,7 @@ use ipfs_kit_core::claim::{Source, UserId};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
+use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::ops::{PathRequest, PinAddRequest};
 use ipfs_kit_core::pin::direct;
@@ -52,6 +53,10 @@ pub(crate) async fn request_of(
     // The remotes of a standalone node are not the cluster's.
     label.metadata.retain(|key, value| !marks::is_mark(key) || value == marks::NO_REMOTE);
     if label.source() == Source::Recovered {
+        // The root block of a split pin stands for the content.
+        if label.metadata.contains_key(LAYOUT_KEY) {
+            label.metadata.remove(direct::DIRECT_KEY);
+        }
         // Its owner may have declined the default remote.
         marks::toggle(&mut label.metadata, marks::NO_REMOTE, true);
     } else if !direct::is_direct(&label.metadata) {

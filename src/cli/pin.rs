@@ -15,8 +15,10 @@ use ipfs_kit_core::ops::{
     PinRecover, PinRestore, PinRm, PinRmRequest, PinSet, PinSetRequest, PinStatus, PinStatusKind,
     PinUpdate, PinUpdateRequest, PinWait, PinWaitRequest,
 };
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::remote::marks;
+use ipfs_kit_core::replicas::groups::SPREAD_BYTES_MIN;
 
 use super::args::{
     PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinSetArgs, PinUpdateArgs, WaitFor,
@@ -34,6 +36,8 @@ pub(crate) mod remotes;
 
 /// Pause after a look at a pin that nobody answered.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
+/// How long the leader may take to spread a pin that has failed for lack of space.
+const SPREAD_WITHIN: Duration = Duration::from_secs(5);
 /// Bytes of metadata that fit a URL, however many of them have to be escaped.
 const UPLOAD_METADATA_BYTES_MAX: usize = 8 * 1024;
 /// Pins asked for at once while listing.
@@ -362,7 +366,7 @@ fn report<W: Write>(session: &mut Session<W>, info: &PinInfo, done: Done) -> Ver
     if done == Done::Degraded {
         let cid = &info.cid;
         session.say(&match info.replicas_max {
-            _ if !info.layouts.is_empty() => {
+            _ if info.layouts.iter().any(|it| !it.replaced) => {
                 format!("the parts of {cid} are incomplete; see LAYOUT above")
             }
             0 => format!("{cid} is archived, and has no intact remote copy"),
@@ -386,7 +390,11 @@ pub(super) async fn wait_for<W: Write>(
             return Ok((info, Done::Fully));
         }
         if info.status == PinStatusKind::Failed {
-            return Ok((info, Done::Degraded));
+            match until_spread(session, &info).await {
+                Some(spread) => info = spread,
+                None => return Ok((info, Done::Degraded)),
+            }
+            continue;
         }
         let (cid, change) = (info.cid.clone(), next_change(session, info));
         info = progress::during(&session.client, &cid, |bytes| progress.set(bytes), change).await?;
@@ -395,6 +403,23 @@ pub(super) async fn wait_for<W: Write>(
             progress.stage(waiting(&info));
         }
     }
+}
+
+/// The pin once it has a layout, if its holders have run out of space and the cluster spreads it.
+async fn until_spread<W: Write>(session: &Session<W>, failed: &PinInfo) -> Option<PinInfo> {
+    let is_full = failed
+        .replicas
+        .iter()
+        .any(|it| it.state.reason_after(ReplicaState::DISCARDED_NEW).is_some());
+    let may_spread = is_full
+        && failed.layouts.is_empty()
+        && failed.size_bytes.is_none_or(|it| it > SPREAD_BYTES_MIN);
+    let (mut info, until) =
+        (may_spread.then(|| failed.clone())?, tokio::time::Instant::now() + SPREAD_WITHIN);
+    while info.layouts.is_empty() {
+        info = tokio::time::timeout_at(until, next_change(session, info)).await.ok()?.ok()?;
+    }
+    Some(info)
 }
 
 /// The pin once it has changed, or as it was after a while; an election or a restart of the node is waited out.

@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import sys
+import time
 
 from harness.nodes import wait_for
 from harness.runner import parser_of, run
@@ -155,7 +156,7 @@ def what_fits_no_worker_is_spread(network):
     assert_stored(cluster, 0, 0)
 
     cid = kubo.add(file)
-    master.run("pin", "add", cid, "--replicas", 2, "--origin", kubo.address())
+    master.run("pin", "add", cid, "--replicas", 2, "--origin", kubo.address(), "--wait")
     cluster.wait_for_layout(cid, "spread", 1)
     kubo.stop()
     master.run("pin", "add", cid, "--replicas", 2, "--name", "second", "--wait")
@@ -242,7 +243,8 @@ def a_backup_that_lacks_a_pin_is_restored(network):
         cluster.wait_for_layout(spread, "spread", 1)
         for worker in cluster.workers:
             wait_for("its parts are kept", lambda it=worker: not it.call("pin.local.ls")["items"])
-        assert sorted(pin["cid"] for pin in cluster.master.json("pin", "ls")) == sorted([first, *expected])
+        listed = cluster.master.json("pin", "ls")
+        assert sorted(pin["cid"] for pin in listed) == sorted([first, *expected]), listed
     cluster.master.run("pin", "rm", first)
     cluster.add_worker()
     cluster.wait_for_layout(second, "4+2", 2)
@@ -251,6 +253,25 @@ def a_backup_that_lacks_a_pin_is_restored(network):
         assert digest_of_output(cluster.master, "cat", spread) == expected[spread]
     with cluster.without(*cluster.workers[:2]):
         assert digest_of_output(cluster.master, "cat", second) == expected[second]
+
+
+def a_root_without_its_parts_is_not_recovered_as_healthy(network):
+    cluster, backup = Cluster(network, 4, 64 * MIB, timeout="1s"), network.path()
+    cluster.master.run("cluster", "backup", backup)
+    roots = [cluster.master.add(network.file(2 * MIB), "--spread", "--replicas", 1) for _ in range(12)]
+    cluster.stored_bytes()
+    name = cluster.pin(roots[0])["replicas"][0]["name"]
+    held = [cid for cid in roots if cluster.pin(cid)["replicas"][0]["name"] == name]
+    returning = [it for it in cluster.workers if it.json("status")["name"] == name]
+    for worker in cluster.workers:
+        worker.kill()
+    cluster.workers = returning
+    cluster.restore(backup)
+    waiting = returning[0].call("pin.local.ls")["items"]
+    for _ in range(10):
+        assert all(cluster.layouts(it["cid"]) for it in cluster.master.json("pin", "ls"))
+        time.sleep(0.3)
+    assert {it["cid"] for it in cluster.master.json("pin", "ls") + waiting} >= set(held)
 
 
 def an_add_that_does_not_fit_fails_and_leaves_nothing(network):
@@ -278,6 +299,7 @@ CASES = [
     large_pins_are_coded_once_they_have_settled,
     a_build_that_does_not_fit_frees_its_parts,
     a_backup_that_lacks_a_pin_is_restored,
+    a_root_without_its_parts_is_not_recovered_as_healthy,
     an_add_that_does_not_fit_fails_and_leaves_nothing,
     too_few_domains_are_refused,
 ]

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipfs_kit_core::claim::{RECOVERED, Source};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::layout::{self, PART_KEY};
+use ipfs_kit_core::layout;
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
 use serde::{Deserialize, Serialize};
 
+use super::LayoutMark;
 use super::{FilesRoot, SavedAssignments};
 
 /// The assignment, eight bytes, then the CID.
@@ -38,18 +39,12 @@ const OWN: u64 = 0;
 /// The expiry of a permanent pin, and of a root without a record of one.
 pub const NEVER: u64 = u64::MAX;
 
-/// In the place of its expiry, a part has this plus the value of its [`PART_KEY`].
-pub const PARTS: u64 = 1 << 62;
-
-fn part_index(at_ms: u64) -> Option<u64> {
-    at_ms.checked_sub(PARTS).filter(|index| *index < PARTS)
-}
-
 /// Whether a pin with this expiry may end before one with the recorded expiry.
 fn may_end_sooner(at_ms: u64, recorded_ms: u64) -> bool {
+    let [at_ms, recorded_ms] = [at_ms, recorded_ms].map(LayoutMark::expiry_in);
     match FilesRoot::from_expiry(at_ms) {
         // Only the leader can tell.
-        _ if part_index(recorded_ms).is_some() => true,
+        _ if LayoutMark::is_part(recorded_ms) => true,
         // Any commit may end it.
         Some(FilesRoot { is_current: true, .. }) => FilesRoot::from_expiry(recorded_ms).is_none(),
         Some(_) => FilesRoot::from_expiry(recorded_ms).is_none_or(|it| it.is_current),
@@ -135,8 +130,8 @@ impl Entry {
 
     pub fn recovered(cid: Cid, is_direct: bool, expiry_ms: u64) -> Self {
         let metadata = FilesRoot::from_expiry(expiry_ms).map(FilesRoot::metadata);
-        let mut metadata = direct::marked(metadata.unwrap_or_default(), is_direct);
-        metadata.extend(part_index(expiry_ms).map(|it| (PART_KEY.to_owned(), it.to_string())));
+        let metadata = metadata.or(LayoutMark::from_expiry(expiry_ms).map(LayoutMark::metadata));
+        let metadata = direct::marked(metadata.unwrap_or_default(), is_direct);
         Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 })
     }
 
@@ -351,9 +346,16 @@ impl Table {
             | Entry::Retained(..)
             | Entry::Discarded(_) => self.expiries.remove(&cid),
             Entry::Expiry(_, at_ms) => self.expiries.insert(cid.clone(), at_ms),
-            // That of an own pin belongs to an earlier epoch. A part is still one.
+            // That of an own pin belongs to an earlier epoch. A part is still one, and so is a split root.
+            Entry::Direct(_)
+                if self.granted(&cid) == Some(OWN)
+                    && let Some(LayoutMark::Root(code, _)) =
+                        LayoutMark::from_expiry(self.expiry(&cid)) =>
+            {
+                self.expiries.insert(cid.clone(), LayoutMark::Root(code, NEVER).to_expiry())
+            }
             Entry::Held(_) | Entry::Direct(_)
-                if self.granted(&cid) == Some(OWN) && part_index(self.expiry(&cid)).is_none() =>
+                if self.granted(&cid) == Some(OWN) && !LayoutMark::is_part(self.expiry(&cid)) =>
             {
                 self.expiries.remove(&cid)
             }
