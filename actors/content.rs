@@ -2,7 +2,7 @@
 //! members, [`outside`] from elsewhere, [`tiers`] keep what was fetched, tended by [`cache`].
 //! Whoever lacks blocks asks [`members`] for them.
 
-mod base;
+pub mod base;
 pub mod cache;
 pub mod fetched;
 pub mod file_bytes;

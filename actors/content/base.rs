@@ -17,7 +17,7 @@ const REMEMBERED_MAX: usize = 100_000;
 
 /// What is known to be below the earlier root. The default knows nothing.
 #[derive(Default)]
-pub(crate) struct Base {
+pub struct Base {
     shared: BTreeSet<Cid>,
     /// For nodes that are not visited yet, their earlier versions.
     earlier: BTreeMap<Cid, Cid>,
@@ -25,27 +25,31 @@ pub(crate) struct Base {
 
 impl Base {
     /// For a walk of `root`. The caller guards `earlier`, which must be complete, until the walk ends.
-    pub(crate) fn new(root: Cid, earlier: Cid) -> Self {
+    pub fn new(root: Cid, earlier: Cid) -> Self {
         Self { shared: [earlier].into(), earlier: [(root, earlier)].into() }
     }
 
     /// Whether a block is here with everything below it.
-    pub(crate) fn covers(&self, cid: &Cid) -> bool {
+    pub fn covers(&self, cid: &Cid) -> bool {
         self.shared.contains(cid)
+    }
+
+    /// The earlier version of a node, if it is worth comparing.
+    pub fn take_earlier(&mut self, cid: &Cid) -> Option<Cid> {
+        self.earlier.remove(cid).filter(|it| Codec::of(it) == Some(Codec::DagPb))
     }
 
     /// Learns from a node that the walk visits. It may read one block.
     pub(crate) fn visit(&mut self, blocks: &BlockStore, cid: &Cid, block: &[u8]) {
-        let Some(earlier) = self.earlier.remove(cid) else { return };
+        let Some(earlier) = self.take_earlier(cid) else { return };
         // What cannot be read only makes the walk longer.
-        if Codec::of(&earlier) == Some(Codec::DagPb)
-            && let Ok(Some(before)) = blocks.get(earlier)
-        {
+        if let Ok(Some(before)) = blocks.get(earlier) {
             self.compare((&earlier, &before), (cid, block));
         }
     }
 
-    fn compare(&mut self, before: (&Cid, &[u8]), now: (&Cid, &[u8])) {
+    /// Learns from a node and its earlier version.
+    pub fn compare(&mut self, before: (&Cid, &[u8]), now: (&Cid, &[u8])) {
         let (Some(before), Some(now)) = (decode(before), decode(now)) else { return };
         if self.shared.len() + self.earlier.len() >= REMEMBERED_MAX {
             return;

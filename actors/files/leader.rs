@@ -95,6 +95,7 @@ fn place_root(
         spec.replicas_max = spec.replicas_max.min(max);
         spec.replicas_min = spec.replicas_min.min(max);
     }
+    state.choose_files_layout(&namespace, &mut spec, dag_size_bytes, &avoid.usage);
     // As the claim will be once it is committed.
     check_leecher_limits(state, leecher, &PinSpec { expires_ms: None, ..spec.clone() })?;
     // The holders of the current root lack only the changed blocks.
@@ -133,7 +134,11 @@ fn listed(revision: &Revision, retained: bool) -> FilesRevision {
 fn history_of(state: &ClusterState, owner: Owner) -> Result<FilesRevisions, Failure> {
     let is_retained = |root: &Cid| {
         let pin = state.pins().get(root).map(SharedPin::read);
-        pin.is_some_and(|pin| !direct::is_direct(&pin.spec.metadata) && pin.pinned_on().count() > 0)
+        pin.is_some_and(|pin| {
+            !direct::is_direct(&pin.spec.metadata)
+                && pin.pinned_on().count() > 0
+                && state.is_backed(&pin)
+        })
     };
     let revisions = head_of(state, owner)?.namespace.revisions;
     let items = revisions.iter().map(|it| listed(it, is_retained(&it.root))).collect();

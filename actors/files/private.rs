@@ -6,7 +6,8 @@ use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, FilesChanged, FilesPrivateRequest, Handles, PinAddRequest};
-use ipfs_kit_handlers::private::{publish, writing};
+use ipfs_kit_handlers::private::copying::publish;
+use ipfs_kit_handlers::private::writing;
 use ipfs_kit_handlers::{Caller, failure};
 
 use crate::Files;

@@ -9,8 +9,8 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, PinAddRequest,
-    RemoteCopyState,
+    self, CidRequest, FilesChanged, FilesResetRequest, Handles, LayoutState, Nothing,
+    PinAddRequest, RemoteCopyState, ReplicaInfo,
 };
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::remote::files::Progress;
@@ -83,12 +83,17 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
     let pin = ctx.ask::<ops::PinStatus>(request).await?;
 
     let has_copy = |state| pin.remotes.iter().any(|copy| copy.state == state);
-    if pin.replicas.iter().any(|it| it.state == ReplicaState::Pinned && it.liveness.is_some())
+    let is_held = |it: &ReplicaInfo| it.state == ReplicaState::Pinned && it.liveness.is_some();
+    if !pin.split && pin.replicas.iter().any(is_held)
+        || pin.layouts.iter().any(|it| it.state == LayoutState::Complete && it.lost_parts == 0)
         || has_copy(RemoteCopyState::Stored)
     {
         return Ok(Remains::All);
     }
-    if force || has_copy(RemoteCopyState::Damaged) {
+    if force
+        || has_copy(RemoteCopyState::Damaged)
+        || pin.layouts.iter().any(|it| it.lost_parts < it.parts)
+    {
         return Ok(Remains::Part);
     }
     let is_awaited = |view: &View| view.restored().is_some_and(|it| !it.awaited.is_empty());

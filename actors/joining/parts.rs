@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_content::cid::Codec;
 use ipfs_kit_core::claim::{RECOVERED, Source, joining};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -25,8 +26,6 @@ use crate::request::{caller_of, recovered_user, request_of};
 /// How long a part waits for a manifest after the last sign that one may come.
 const UNCLAIMED_FOR: Duration = Duration::from_mins(5);
 
-const DAG_CBOR: u64 = 0x71;
-
 pub(crate) struct FormerParts {
     /// Those that are no manifests.
     content: BTreeSet<Cid>,
@@ -45,9 +44,8 @@ impl FormerParts {
         own: &mut Vec<(Cid, Label)>,
     ) -> Result<(), Failure> {
         self.mark_lists(ctx, own).await;
-        self.hold_back_roots(ctx, own).await?;
         let parts = Vec::from_iter(own.extract_if(.., |(_, label)| label.part_index().is_some()));
-        let mut result = Ok(());
+        let mut result = self.hold_back_roots(ctx, own).await;
         for page in parts.chunks(BLOCKS_PER_REQUEST_MAX) {
             let parts = page
                 .iter()
@@ -89,7 +87,7 @@ impl FormerParts {
         for (root, label) in own {
             let may_be_list = label.source() == Source::Recovered
                 && label.metadata.is_empty()
-                && root.public().to_cid().codec() == DAG_CBOR;
+                && Codec::of(&root.to_cid()) == Some(Codec::DagCbor);
             if may_be_list
                 && (self.content.contains(root) || read_manifest(ctx, root).await.is_ok())
             {
@@ -113,11 +111,14 @@ impl FormerParts {
         if pins.is_empty() || self.recovering_at.elapsed() >= UNCLAIMED_FOR {
             return Ok(());
         }
-        let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins: pins.clone() }).await?;
-        let lacking = pins.into_iter().zip(known.items).filter(|it| !matches!(it.1, Line::Done(_)));
-        let lacking = BTreeSet::from_iter(lacking.map(|it| it.0.cid));
+        let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins: pins.clone() }).await;
+        let is_known = |at: usize| {
+            known.as_ref().is_ok_and(|it| matches!(it.items.get(at), Some(Line::Done(_))))
+        };
+        let lacking = pins.into_iter().enumerate().filter(|it| !is_known(it.0));
+        let lacking = BTreeSet::from_iter(lacking.map(|it| it.1.cid));
         own.retain(|(root, _)| !lacking.contains(root));
-        Ok(())
+        known.map(drop)
     }
 
     async fn look_into(&mut self, ctx: &Context, list: &Cid) -> Result<(), Failure> {

@@ -1,36 +1,33 @@
 //! On the leader: has layouts built, and releases what they replace. It depends only on the state, so a new leader goes on.
 
-use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::{join3, join5};
-use ipfs_kit_actors::pins::free_space;
+use futures_util::future::{join4, join5};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::accounts::Accounts;
-use ipfs_kit_core::claim::{Claim, Owner};
-use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::layout::{self, Layout, LayoutId, LayoutOp, Phase};
-use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::ops::{self, LayoutBuildRequest, LayoutBuilt};
-use ipfs_kit_core::pin::{Pin, network};
-use ipfs_kit_core::replicas::groups::check_scheme;
-use ipfs_kit_core::rights;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::files;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::{self, Layout, LayoutId, LayoutOp, Phase, Scheme};
+use ipfs_kit_core::ops::{LayoutBase, LayoutReuse};
+use ipfs_kit_core::pin::Pin;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
-use ipfs_kit_handlers::layouts::plan_for;
-use ipfs_kit_handlers::reach::ask_member;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
 use crate::Layouts;
-use crate::builder::{ANSWER_AFTER, run_builds};
+use crate::builder::run_builds;
 use crate::check::check_release;
+use crate::delegate::{NEEDED_PERCENT, Stopped, commit, have_built};
 use crate::inputs::locate_inputs;
-use crate::locate::read_lists;
+use crate::locate::{holders_of, read_lists};
 use crate::memory::Retry;
 use crate::policy::{convert_settled_pins, spread_large_pins};
+use crate::upkeep::run_upkeep;
 
-/// Builds and checks that run concurrently in the cluster.
+/// Builds and checks that run concurrently in the cluster. As many commits of mutable files run besides.
 const RUNNING_MAX: usize = 8;
 /// Those that one scan queues.
 const QUEUED_MAX: usize = 256;
@@ -48,22 +45,20 @@ enum Work {
     Release,
 }
 
-/// Why an attempt has ended.
-#[derive(Debug)]
-enum Stopped {
-    Failed(String),
-    /// For lack of space or quota.
-    Full(String),
-}
-
 impl Service for Layouts {
     const NAME: &'static str = "layouts";
 
     async fn run(&self, runner: &Runner) {
-        let (changed, running) = (Notify::new(), Semaphore::new(RUNNING_MAX));
+        let (changed, running) = (Notify::new(), [(); 2].map(|()| Semaphore::new(RUNNING_MAX)));
         let drive = async |key: String| {
-            if let (Ok(id), Ok(_permit)) = (key.parse(), running.acquire().await) {
-                attempt(self, LayoutId(id)).await;
+            let Ok(id) = key.parse().map(LayoutId) else { return };
+            let is_commit = self
+                .ctx
+                .consensus()
+                .state
+                .read(|state| state.layouts().get(id).is_some_and(|it| is_commit(state, it)));
+            if let Ok(_permit) = running[usize::from(is_commit)].acquire().await {
+                attempt(self, id).await;
             }
         };
         join5(
@@ -71,10 +66,11 @@ impl Service for Layouts {
             watch(&self.ctx, &changed),
             run_builds(self),
             read_lists(self),
-            join3(
+            join4(
                 spread_large_pins(&self.ctx),
                 convert_settled_pins(&self.ctx),
                 locate_inputs(self),
+                run_upkeep(self),
             ),
         )
         .await;
@@ -91,8 +87,11 @@ async fn watch(ctx: &Context, changed: &Notify) {
     }
 }
 
-fn work_on(state: &ClusterState, id: LayoutId, layout: &Layout) -> Option<Work> {
-    let root = layout.root.as_ref().filter(|_| layout.until_ms.is_none())?;
+fn is_commit(state: &ClusterState, layout: &Layout) -> bool {
+    !layout.is_complete() && layout.roots.keys().any(|root| state.is_files_only(root))
+}
+
+fn work_on(state: &ClusterState, (id, layout): (LayoutId, &Layout), root: &Cid) -> Option<Work> {
     // Without another source, only a user knows whether the content can be had.
     let has_source = || {
         let is_whole =
@@ -111,39 +110,86 @@ fn work_on(state: &ClusterState, id: LayoutId, layout: &Layout) -> Option<Work> 
     }
 }
 
+type Retries = BTreeMap<(Cid, Scheme), Retry>;
+
+/// What is due for a layout, and for which of its roots.
+fn next_work<'a>(
+    state: &ClusterState,
+    (id, layout): (LayoutId, &'a Layout),
+    retries: &Retries,
+) -> Option<(Work, &'a Cid)> {
+    // A user has asked for another attempt, if the reason is gone.
+    let is_reset = |failures| failures >= ATTEMPTS_NOTABLE && layout.phase == Phase::Building(None);
+    let waits = |root: &Cid| {
+        let retry = retries.get(&(root.clone(), layout.scheme.clone()));
+        retry.is_some_and(|it| it.at > Instant::now() && !is_reset(it.failures))
+    };
+    layout
+        .pinned_roots()
+        .filter(|root| !waits(root))
+        .find_map(|root| Some((work_on(state, (id, layout), root)?, root)))
+}
+
 fn due(service: &Layouts) -> Vec<String> {
     let mut retries = service.retries.read(Clone::clone);
     let due = service.ctx.consensus().state.read(|state| {
         retries.retain(|(root, scheme), _| state.layouts().target(root, scheme).is_some());
-        let waits = |layout: &Layout| {
-            // A user has asked for another attempt, if the reason is gone.
-            let is_reset =
-                |failures| failures >= ATTEMPTS_NOTABLE && layout.phase == Phase::Building(None);
-            let key = layout.root.clone().map(|root| (root, layout.scheme.clone()));
-            key.and_then(|key| retries.get(&key))
-                .is_some_and(|it| it.at > Instant::now() && !is_reset(it.failures))
+        let all = |commits: bool| {
+            state.layouts().iter().filter(move |it| is_commit(state, it.1) == commits)
         };
-        let due = state
-            .layouts()
-            .iter()
-            .filter(|(id, it)| work_on(state, *id, it).is_some() && !waits(it));
+        let due =
+            all(true).chain(all(false)).filter(|it| next_work(state, *it, &retries).is_some());
         due.take(QUEUED_MAX).map(|(id, _)| id.0.to_string()).collect()
     });
     service.retries.write(|all| *all = retries);
     due
 }
 
+/// `None` unless it is a root of mutable files.
+fn reuse_for(service: &Layouts, root: &Cid, scheme: &Scheme) -> Option<LayoutReuse> {
+    let (away, prepared) = (service.ctx.away(), service.prepared.read(Clone::clone));
+    service.ctx.consensus().state.read(|state| {
+        let key = state
+            .namespace_of(root)
+            .filter(|_| state.files_scheme(root).as_ref() == Some(scheme))?;
+        let base = state.base_for(root, scheme, &key, prepared.get(&key)).and_then(|(id, root)| {
+            let manifest = &state.layouts().get(id)?.version(&root)?.manifest;
+            Some(LayoutBase {
+                id,
+                manifest: holders_of(state, &away, std::slice::from_ref(manifest)).pop()?,
+                root,
+            })
+        });
+        let measures = files::user_of(&key)
+            .is_some_and(|it| Accounts(state.records()).measures_files(Owner::User(it)));
+        Some(LayoutReuse { base, needed_percent: NEEDED_PERCENT, merges: false, measures })
+    })
+}
+
 async fn attempt(service: &Layouts, id: LayoutId) {
-    let (ctx, begun) = (&*service.ctx, Instant::now());
+    let (ctx, begun, retries) = (&*service.ctx, Instant::now(), service.retries.read(Clone::clone));
     let work = ctx.consensus().state.read(|state| {
         let layout = state.layouts().get(id)?;
-        Some((work_on(state, id, layout)?, (layout.root.clone()?, layout.scheme.clone())))
+        let (work, root) = next_work(state, (id, layout), &retries)?;
+        Some((work, (root.clone(), layout.scheme.clone())))
     });
     let Some((work, key)) = work.filter(|_| ctx.is_leader()) else { return };
-    let (root, retry) = (&key.0, service.retries.read(|all| all.get(&key).copied()));
+    let ((root, scheme), retry) = (&key, retries.get(&key));
     let (failures, was_full) = retry.map_or((0, false), |it| (it.failures, it.was_full));
     let result = match work {
-        Work::Build => have_built(ctx, id, root, failures).await,
+        Work::Build => {
+            let is_wanted =
+                |state: &ClusterState| state.layout(id).is_ok_and(|it| !it.is_complete());
+            have_built(
+                ctx,
+                (id, scheme),
+                root,
+                reuse_for(service, root, scheme),
+                failures,
+                is_wanted,
+            )
+            .await
+        }
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
         Work::Release => match check_release(ctx, root).await {
             Ok(Some(check)) => commit(ctx, LayoutOp::Release(root.clone(), check)).await,
@@ -178,90 +224,4 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     {
         tokio::time::sleep(RETRY_FIRST).await;
     }
-}
-
-async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), Stopped> {
-    ctx.submit_to_see(op.into(), ctx.leader_caller())
-        .await
-        .map_err(|error| Stopped::Failed(error.message))
-}
-
-/// Members that have the content come first, and then workers with much free space. Each failure tries the next one.
-fn choose_builder(ctx: &Context, state: &ClusterState, pin: &Pin, failures: u32) -> Option<NodeId> {
-    let (away, usage) = (ctx.away(), free_space::usage(&ctx.cluster.heard));
-    let is_whole =
-        |node| !layout::is_split(&pin.spec.metadata) && pin.pinned_on().any(|it| it == node);
-    let is_fit = |it: &&ipfs_kit_core::member::Member| {
-        rights::is_trusted(it.spec.role) && it.liveness == Liveness::Alive && !away.contains(&it.id)
-    };
-    let mut members = Vec::from_iter(state.members().values().filter(is_fit));
-    members.sort_by_key(|it| {
-        let free_bytes = usage.get(&it.id).map(|it| it.max_bytes.saturating_sub(it.used_bytes));
-        Reverse((
-            is_whole(it.id),
-            pin.spec.origin == Some(it.id),
-            it.spec.role == Role::Worker,
-            free_bytes,
-        ))
-    });
-    members.get(failures as usize % members.len().max(1)).map(|it| it.id)
-}
-
-/// `None` if one of the owners has none.
-fn largest_quota(state: &ClusterState, root: &Cid) -> Option<u64> {
-    let quota = |claim: Claim| match claim.owner {
-        Owner::User(user) => Accounts(state.records()).user(user)?.quota.bytes,
-        _ => None,
-    };
-    let wanting = state.claims(root).into_iter().filter(|it| it.scheme().is_some());
-    wanting.map(quota).try_fold(0, |largest, quota| Some(quota?.max(largest)))
-}
-
-async fn have_built(ctx: &Context, id: LayoutId, root: &Cid, failures: u32) -> Result<(), Stopped> {
-    let state = &ctx.consensus().state;
-    let planned = state.read(|state| {
-        let (pin, scheme) =
-            (state.pins().get(root)?.read(), state.layouts().get(id)?.scheme.clone());
-        let builder = choose_builder(ctx, state, &pin, failures)?;
-        let (plan, origins) =
-            (plan_for(ctx, state, id, scheme, builder), network::origins(&pin.spec.metadata));
-        Some((
-            builder,
-            LayoutBuildRequest {
-                plan,
-                root: root.clone(),
-                origins,
-                max_bytes: largest_quota(state, root),
-            },
-        ))
-    });
-    let (builder, request) =
-        planned.ok_or_else(|| Stopped::Failed("no member can build it".to_owned()))?;
-    state
-        .read(|state| check_scheme(state, &request.plan.scheme))
-        .map_err(|it| Stopped::Failed(it.to_string()))?;
-    let is_wanted = || {
-        ctx.is_leader() && state.read(|state| state.layout(id).is_ok_and(|it| !it.is_complete()))
-    };
-    while is_wanted() {
-        let built = match builder == ctx.cluster.node {
-            true => {
-                ctx.ask::<ops::LayoutBuild>(request.clone()).await.map_err(|error| error.message)
-            }
-            false => {
-                ask_member::<ops::LayoutBuild>(&ctx.cluster, builder, &request, 5 * ANSWER_AFTER)
-                    .await
-            }
-        };
-        match built {
-            Err(reason) | Ok(LayoutBuilt::Failed(reason)) if is_wanted() => {
-                return Err(Stopped::Failed(format!("{builder}: {reason}")));
-            }
-            Ok(LayoutBuilt::Full(reason)) if is_wanted() => {
-                return Err(Stopped::Full(format!("{builder}: {reason}")));
-            }
-            _ => {}
-        }
-    }
-    Ok(())
 }

@@ -9,7 +9,9 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::locator::Locator;
 use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
-use ipfs_kit_core::ops::{self, Handles, PartHolders, PartLocateRequest, PartLocations, PartPlace};
+use ipfs_kit_core::ops::{
+    self, Handles, PartHolders, PartLocateRequest, PartLocations, PartPlace, ReusablePart,
+};
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::remote::locator::BlockKey;
 use ipfs_kit_core::state::ClusterState;
@@ -91,6 +93,13 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
     let away = service.ctx.away();
     let parts = service.ctx.consensus().state.read(|state| holders_of(state, &away, &lists));
     let Some(group) = read_group(&service.ctx, &parts).await else { return false };
+    if group.parts()[0].is_manifest() {
+        service.locator.write(|locator| locator.ignore(number));
+        return true;
+    }
+    if group.parts()[0].has_only_leaves() {
+        service.locator.write(|locator| locator.note_only_leaves(number));
+    }
     for (shard, part) in (0..).zip(group.parts()) {
         let places = Vec::from_iter(
             part.entries()
@@ -103,7 +112,21 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
     true
 }
 
-fn locations(service: &Layouts, cids: &[Cid]) -> PartLocations {
+/// Another claim would take a part's other blocks out of the places that they are restricted to.
+fn reusable(
+    state: &ClusterState,
+    parts: &[PartHolders],
+    has_only_leaves: bool,
+) -> Option<ReusablePart> {
+    let [PartHolders { list, is_readable: true, .. }] = parts else { return None };
+    let pin = state.pins().get(list)?.read();
+    state
+        .placements(&pin)
+        .is_empty()
+        .then_some(ReusablePart { size_bytes: pin.spec.size_bytes?, has_only_leaves })
+}
+
+fn locations(service: &Layouts, cids: &[Cid], for_reuse: bool) -> PartLocations {
     let (away, mut located, mut numbers) =
         (service.ctx.away(), PartLocations::default(), BTreeMap::new());
     let mut groups = BTreeMap::new();
@@ -127,7 +150,12 @@ fn locations(service: &Layouts, cids: &[Cid]) -> PartLocations {
                 places.truncate(PLACES_MAX);
                 for PartPlace(group, ..) in &mut places {
                     *group = *numbers.entry(*group).or_insert_with(|| {
-                        located.groups.push(groups[&*group].clone());
+                        let parts = &groups[&*group];
+                        let is_leaves = || locator.has_only_leaves(*group);
+                        located
+                            .reusable
+                            .extend(for_reuse.then(|| reusable(state, parts, is_leaves())));
+                        located.groups.push(parts.clone());
                         located.groups.len() as u32 - 1
                     });
                 }
@@ -144,7 +172,7 @@ impl Handles<ops::LayoutLocate, Caller> for Layouts {
         request: PartLocateRequest,
         caller: Caller,
     ) -> Result<PartLocations, Failure> {
-        let PartLocateRequest { mut cids, waits } = request;
+        let PartLocateRequest { mut cids, waits, for_reuse } = request;
         if cids.len() > BLOCKS_PER_REQUEST_MAX {
             return Err(failure(
                 Code::TooLarge,
@@ -158,8 +186,9 @@ impl Handles<ops::LayoutLocate, Caller> for Layouts {
         let until = Instant::now() + READ_WITHIN;
         loop {
             let is_current = self.located_at.read(|at| *at >= Some(revision));
-            let located = locations(self, &cids);
-            if !waits || is_current || located.blocks.first().is_none_or(|it| !it.is_empty()) {
+            let located = locations(self, &cids, for_reuse);
+            let has_first = located.blocks.first().is_none_or(|it| !it.is_empty());
+            if is_current || !for_reuse && (!waits || has_first) {
                 return Ok(located);
             }
             if Instant::now() >= until {

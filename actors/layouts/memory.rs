@@ -50,6 +50,8 @@ pub struct Layouts {
     pub(crate) build_added: Notify,
     /// On the leader: the failed work on a root's layouts, by their scheme.
     pub(crate) retries: Shared<BTreeMap<(Cid, Scheme), Retry>>,
+    /// On the leader: the layout that was last made for a namespace in the background, and its root.
+    pub(crate) prepared: Shared<BTreeMap<String, (LayoutId, Cid)>>,
 }
 
 impl Layouts {
@@ -64,6 +66,7 @@ impl Layouts {
             builds: Shared::default(),
             build_added: Notify::new(),
             retries: Shared::default(),
+            prepared: Shared::default(),
         })
     }
 }

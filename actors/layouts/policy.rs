@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ipfs_kit_actors::pins::free_space;
-use ipfs_kit_content::read::Resolved;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{Code, LayoutOp, Scheme};
@@ -15,6 +14,7 @@ use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::setting::config::Key;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
+use ipfs_kit_handlers::dag_batches::stated_bytes;
 use ipfs_kit_handlers::layouts::blocks_for;
 use tokio::time::Instant;
 
@@ -37,14 +37,12 @@ async fn convert(ctx: &Context, pin: &Pin, code: Code) {
 }
 
 /// What its root block states, if it is UnixFS.
-async fn dag_bytes(ctx: &Context, PinSpec { cid: root, metadata, .. }: &PinSpec) -> Option<u64> {
+async fn look_up_size(ctx: &Context, PinSpec { cid: root, metadata, .. }: &PinSpec) -> Option<u64> {
     // The holders may have deleted it.
     ctx.outside.dial(&network::origins(metadata)).await;
     let blocks =
         blocks_for(ctx, root, if root.is_private() { Tier::Members } else { Tier::Remote });
-    let found =
-        tokio::time::timeout(ROOT_WITHIN, blocks.find(vec![root.to_cid()])).await.ok()?.ok()?;
-    Some(Resolved::of_block(root.public().to_cid(), &found.first()?.1).ok()?.dag_size_bytes)
+    tokio::time::timeout(ROOT_WITHIN, stated_bytes(&blocks, root.to_cid())).await.ok()?
 }
 
 /// Whether content of this size fits too few members, and would fit all together.
@@ -91,7 +89,7 @@ pub(crate) async fn spread_large_pins(ctx: &Context) {
                 .get(&spec.cid)
                 .filter(|(bytes, at)| bytes.is_some() || at.elapsed() < LOOK_UP_EVERY);
             if spec.size_bytes.is_none() && known.is_none() {
-                sizes.insert(spec.cid.clone(), (dag_bytes(ctx, &spec).await, Instant::now()));
+                sizes.insert(spec.cid.clone(), (look_up_size(ctx, &spec).await, Instant::now()));
             }
             let bytes = spec.size_bytes.or_else(|| sizes.get(&spec.cid)?.0);
             let pin = consensus.state.read(|state| Some(state.pins().get(&spec.cid)?.read()));

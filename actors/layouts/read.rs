@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::outside::remotes::{FromRemotes, PartsMiss};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::access::Credential;
@@ -28,6 +29,18 @@ const UNLOCATED_FOR: Duration = Duration::from_secs(10);
 const GROUPS_KEPT: usize = 4;
 
 impl Layouts {
+    pub(crate) async fn ask_master(
+        &self,
+        request: PartLocateRequest,
+    ) -> Result<PartLocations, Failure> {
+        let (audience, node) =
+            (request.cids.first().and_then(|it| it.audience()), self.ctx.local_caller());
+        let token = audience
+            .and_then(|it| self.ctx.cluster.members.grants.read(|grants| grants.get(&it).copied()));
+        let caller = token.map_or(node, |token| node.presenting(Credential::Token(token)));
+        self.ctx.ask_for::<ops::LayoutLocate>(request, caller).await
+    }
+
     /// `None` if no master has answered.
     pub(crate) async fn locate(&self, cids: &[Cid], waits: bool) -> Option<PartLocations> {
         if cids.is_empty() || !has_layouts(&self.ctx) {
@@ -36,18 +49,9 @@ impl Layouts {
         if !waits && self.unlocated_until.read(|until| *until > Some(Instant::now())) {
             return None;
         }
-        let request = PartLocateRequest {
-            cids: cids.iter().take(BLOCKS_PER_REQUEST_MAX).map(Into::into).collect(),
-            waits,
-        };
-        let (audience, node) = (request.cids[0].audience(), self.ctx.local_caller());
-        let token = audience
-            .and_then(|it| self.ctx.cluster.members.grants.read(|grants| grants.get(&it).copied()));
-        let caller = token.map_or(node, |token| node.presenting(Credential::Token(token)));
-        let asked = tokio::time::timeout(
-            LOCATE_WITHIN[usize::from(waits)],
-            self.ctx.ask_for::<ops::LayoutLocate>(request, caller),
-        );
+        let cids = cids.iter().take(BLOCKS_PER_REQUEST_MAX).map(Into::into).collect();
+        let asked = self.ask_master(PartLocateRequest { cids, waits, for_reuse: false });
+        let asked = tokio::time::timeout(LOCATE_WITHIN[usize::from(waits)], asked);
         let located = asked.await.ok().and_then(Result::ok);
         self.unlocated_until
             .write(|until| *until = located.is_none().then(|| Instant::now() + UNLOCATED_FOR));
@@ -63,7 +67,8 @@ impl Layouts {
 
     /// The first of these blocks and some of the others. It `waits` for a master only if there is no other way to find them.
     pub async fn blocks(&self, cids: &[Cid], waits: bool) -> FromRemotes {
-        let Some(PartLocations { groups, blocks: places }) = self.locate(cids, waits).await else {
+        let Some(PartLocations { groups, blocks: places, .. }) = self.locate(cids, waits).await
+        else {
             return FromRemotes { parts: Some(PartsMiss::Unlocated), ..FromRemotes::default() };
         };
         if places.first().is_none_or(Vec::is_empty) {

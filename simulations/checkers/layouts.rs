@@ -47,7 +47,10 @@ impl Conversions {
             let pin = state.pins().get(&root).map(|it| it.read());
             let Some(pin) = pin.filter(|it| it.created_ms == before.created_ms) else { continue };
             let has_released = before.has_whole_replica && is_split(&pin.spec.metadata)
-                || before.layouts.iter().any(|id| state.layout(*id).is_err());
+                || before
+                    .layouts
+                    .iter()
+                    .any(|id| !state.layout(*id).is_ok_and(|it| it.roots.contains_key(&root)));
             if has_released && let Err(missing) = is_kept(cluster, state, &pin) {
                 found.push(Violation {
                     id: "PART-2",
@@ -169,20 +172,20 @@ pub(super) fn unfinished(state: &ClusterState) -> Option<String> {
         let is_wanted = |root: &Cid| {
             state.claims(root).iter().filter_map(Claim::scheme).any(|it| it == layout.scheme)
         };
-        let is_at_rest =
-            layout.root.as_ref().filter(|_| layout.until_ms.is_none()).is_some_and(|root| {
-                match layout.phase {
-                    Phase::Complete(_) => state.releasable_layouts(root).is_none(),
-                    Phase::Building(Some(_)) => {
-                        is_wanted(root) && check_scheme(state, &layout.scheme).is_err()
-                    }
-                    Phase::Building(None) | Phase::Ended => false,
-                }
-            });
-        (!is_at_rest).then(|| {
+        let is_at_rest = |root: &Cid| match layout.phase {
+            Phase::Complete => state.releasable_layouts(root).is_none(),
+            Phase::Building(Some(_)) => {
+                is_wanted(root) && check_scheme(state, &layout.scheme).is_err()
+            }
+            Phase::Building(None) | Phase::Ended => false,
+        };
+        (layout.until_ms.is_some() || !layout.roots.keys().all(is_at_rest)).then(|| {
             format!(
                 "layout {} of {:?} is {:?} until {:?}",
-                id.0, layout.root, layout.phase, layout.until_ms
+                id.0,
+                layout.roots.keys(),
+                layout.phase,
+                layout.until_ms
             )
         })
     })

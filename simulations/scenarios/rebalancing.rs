@@ -62,6 +62,7 @@ impl Balancer {
             (Key::ErasureCode, code),
             (Key::ErasureAfter, Some(4_000)),
             (Key::ErasureSize, Some(0)),
+            (Key::FilesSpread, self.rng.chance(600).then_some(0)),
         ]
         .map(|(key, value)| (key.info().name.to_owned(), key.info().show(value)));
         let request = ConfigSetRequest { values: values.into(), base: None };

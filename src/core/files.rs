@@ -21,6 +21,8 @@ pub const RETAINED_MS: u64 = 600_000;
 pub const STAGED_MS: u64 = 60_000;
 /// The metadata key under which a root's claim names the row of its namespace.
 pub const NAMESPACE_KEY: &str = "ipfs-kit.files";
+/// The metadata key under which a root's claim has the size that its links state. Only large roots have it.
+pub const SIZE_KEY: &str = "ipfs-kit.files-size";
 /// Follows the namespace in the name of a root that an earlier restore of a standalone node replaced.
 pub const SET_ASIDE: char = '@';
 

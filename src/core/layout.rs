@@ -87,16 +87,34 @@ impl LayoutOp {
 pub enum Phase {
     /// With the reason why the last attempt has stopped.
     Building(Option<String>),
-    Complete(ReplicaSize),
+    Complete,
     /// The claims on its parts are being removed.
     Ended,
+}
+
+/// A DAG of which a layout has every block.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Version {
+    /// After an extension, this is an estimate unless the builder was asked to measure.
+    pub size: ReplicaSize,
+    /// The list of the part that names the root and its groups.
+    pub manifest: Cid,
+}
+
+/// A layout before its first extension.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Baseline {
+    pub groups: u64,
+    /// The bytes of its parts that were no blocks of its DAG.
+    pub surplus_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Layout {
     pub scheme: Scheme,
-    /// `None` until an import is complete, and after the end.
-    pub root: Option<Cid>,
+    /// The DAGs that it keeps, or is being built for. An import has none until it is complete. There are several if it
+    /// has been extended by later versions of mutable files.
+    pub roots: BTreeMap<Cid, Option<Version>>,
     pub phase: Phase,
     /// When it ends, in milliseconds of cluster time; `None` once a claim has wanted it.
     pub until_ms: Option<u64>,
@@ -108,6 +126,9 @@ pub struct Layout {
     pub groups: Vec<Vec<Cid>>,
     /// The sum of its parts, without their replicas.
     pub bytes: u64,
+    pub baseline: Option<Baseline>,
+    /// How many manifests of former roots have been taken out of `groups`.
+    pub dropped: u64,
 }
 
 impl Layout {
@@ -119,18 +140,29 @@ impl Layout {
     ) -> Self {
         Self {
             scheme,
-            root,
+            roots: root.into_iter().map(|root| (root, None)).collect(),
             phase: Phase::Building(None),
             until_ms,
             since,
             part_bytes_max: None,
             groups: Vec::new(),
             bytes: 0,
+            baseline: None,
+            dropped: 0,
         }
     }
 
     pub fn is_complete(&self) -> bool {
-        matches!(self.phase, Phase::Complete(_))
+        self.phase == Phase::Complete
+    }
+
+    pub fn version(&self, root: &Cid) -> Option<&Version> {
+        self.roots.get(root)?.as_ref()
+    }
+
+    /// The roots whose pins it belongs to. An import belongs to none.
+    pub fn pinned_roots(&self) -> impl Iterator<Item = &Cid> {
+        self.roots.keys().filter(|_| self.until_ms.is_none())
     }
 
     pub fn parts(&self) -> impl Iterator<Item = &Cid> {
@@ -221,7 +253,7 @@ impl Layouts {
 
     /// It must have no groups left.
     pub(crate) fn remove(&mut self, id: LayoutId) {
-        self.edit(id, |layout| (layout.root, layout.until_ms) = (None, None));
+        self.edit(id, |layout| (layout.roots, layout.until_ms) = (BTreeMap::new(), None));
         self.rows.remove(&id);
         self.slots.remove(&id);
     }
@@ -229,10 +261,10 @@ impl Layouts {
     pub(crate) fn edit(&mut self, id: LayoutId, edit: impl FnOnce(&mut Layout)) {
         let Some(layout) = self.rows.get_mut(&id).map(Arc::make_mut) else { return };
         self.revision += 1;
-        layout.root.clone().map(|root| self.by_root.remove(&(root, id)));
+        layout.roots.keys().for_each(|root| _ = self.by_root.remove(&(root.clone(), id)));
         layout.until_ms.map(|at_ms| self.deadlines.remove(&(at_ms, id)));
         edit(layout);
-        self.by_root.extend(layout.root.clone().map(|root| (root, id)));
+        self.by_root.extend(layout.roots.keys().map(|root| (root.clone(), id)));
         self.deadlines.extend(layout.until_ms.map(|at_ms| (at_ms, id)));
     }
 

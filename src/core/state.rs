@@ -63,7 +63,7 @@ pub use counts::{Load, Volume};
 pub(crate) use held::{HeldPins, Holdings};
 pub use history::{FormerMember, LeftBehind};
 pub use judge::{check_constraint, check_pin, check_spec, check_texts, is_plain};
-pub use layouts::Releasable;
+pub use layouts::{Releasable, Upkeep};
 pub use members::ReturnError;
 pub use persist::{LoadError, Loader, Snapshot};
 pub use pins::{Pins, Slot};

@@ -24,7 +24,7 @@ use crate::audiences::grant;
 use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
 use crate::importing::run_import;
-use crate::layouts::import::{begin_layout, give_up, import_into_parts};
+use crate::layouts::import::{LayoutWish, begin_layout, give_up, import_into_parts};
 use crate::pin_spec::check_has_members;
 use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
@@ -46,9 +46,18 @@ pub async fn add(
     caller: Caller,
 ) -> Result<Added, Failure> {
     let (import, flight) = prepare(ctx, source, &options, &events, caller).await?;
-    if let Some(plan) = Box::pin(begin_layout(ctx, &options)).await? {
+    let AddOptions { replicas_min, replicas_max, size_bytes, ref metadata, ref constraint, .. } =
+        options;
+    let wish =
+        LayoutWish { replicas: (replicas_min, replicas_max), size_bytes, metadata, constraint };
+    if !options.only_hash
+        && options.pin != Some(false)
+        && let Some(plan) = Box::pin(begin_layout(ctx, wish)).await?
+    {
         let imported = Box::pin(import_into_parts(ctx, import, &plan, caller)).await?;
-        return keep_parts(ctx, &imported, &plan, &options, &events, caller).await;
+        let kept =
+            keep_parts(ctx, pin_of(ctx, &imported, &options), &plan, &events, caller).await?;
+        return Ok(added(&imported, &kept));
     }
     let imported = run_import(ctx, import).await?;
     if options.only_hash {
@@ -149,17 +158,16 @@ fn pin_of(ctx: &Context, imported: &Imported, options: &AddOptions) -> PinAddReq
     }
 }
 
-/// The second half of an add whose layout is complete.
-async fn keep_parts(
+/// The second half of an import whose layout is complete.
+pub(crate) async fn keep_parts(
     ctx: &Context,
-    imported: &Imported,
+    mut wish: PinAddRequest,
     LayoutPlan { id, scheme, .. }: &LayoutPlan,
-    options: &AddOptions,
     events: &mpsc::Sender<AddEvent>,
     caller: Caller,
-) -> Result<Added, Failure> {
-    let mut wish =
-        PinAddRequest { origin: Some(ctx.cluster.node), ..pin_of(ctx, imported, options) };
+) -> Result<Kept, Failure> {
+    let root = wish.cid.clone();
+    wish.origin = Some(ctx.cluster.node);
     if !scheme.code.is_erasure() {
         // The defaults may have changed since the import began.
         (wish.replicas_min, wish.replicas_max) = (Some(scheme.replicas.0), Some(scheme.replicas.1));
@@ -176,14 +184,10 @@ async fn keep_parts(
         (pin.revision, pin.claim_count.saturating_sub(1), pin.dropped.clone());
     claim.news.knows(index);
     let _ = events.try_send(AddEvent::Committed { index });
-    let pin = wait_for_copies(ctx, pin, &claim, events)
-        .await
-        .map_err(|it| it.after_commit(&imported.root))?;
+    let pin =
+        wait_for_copies(ctx, pin, &claim, events).await.map_err(|it| it.after_commit(&root))?;
     let (copies, needed, _) = claim.stands(&pin);
-    Ok(added(
-        imported,
-        &Kept { copies, unverified: 0, needed, index: Some(index), claims_beside, dropped },
-    ))
+    Ok(Kept { copies, unverified: 0, needed, index: Some(index), claims_beside, dropped })
 }
 
 /// Pins roots whose blocks are all durable here. A single small one is pushed. Otherwise all of them are leased before

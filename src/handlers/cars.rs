@@ -1,19 +1,20 @@
 //! CARs: taking in blocks and pinning roots, giving out whole DAGs.
 
+mod parts;
+mod reading;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
-use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader};
 use ipfs_kit_actors::ports::{WorkLane, work};
-use ipfs_kit_content::car::{self, CarError, CarReader};
-use ipfs_kit_content::cid::{self, Block, VerifyError};
-use ipfs_kit_content::hash::KNOWN;
+use ipfs_kit_content::car::{self, CarReader};
+use ipfs_kit_content::cid::{self, Block};
 use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_content::read::{Extent, Lookahead};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
@@ -25,12 +26,15 @@ use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_store::blocks::{BlockStore, Key, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
 
-use crate::adding::grace_ends_ms;
+use self::parts::car_into_parts;
+use self::reading::{Car, car_failure};
+use crate::adding::{grace_ends_ms, keep_parts};
 use crate::completeness::walk_until_missing;
 use crate::content::kind_and_size;
 use crate::content::{blocks_of, read_failure};
 use crate::fetching::inspect_import;
 use crate::import_pins::ImportPins;
+use crate::layouts::import::{LayoutWish, begin_layout};
 use crate::quotas::upload_store;
 use crate::refusals::put_failure;
 use crate::refusals::{stopping, walk_failure};
@@ -64,6 +68,34 @@ pub async fn import_car(
 ) -> Result<CarImported, Failure> {
     ctx.holders
         .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
+    let car = work(&*ctx.executor, WorkLane::Bulk, move || CarReader::open(car)).await;
+    let car = car.map_err(|_| stopping())?.map_err(|error| car_failure(&error))?;
+    let CarOptions { replicas_min, replicas_max, ref metadata, ref constraint, .. } = options;
+    let wish = LayoutWish {
+        replicas: (replicas_min, replicas_max),
+        size_bytes: None,
+        metadata,
+        constraint,
+    };
+    if let [root] = *car.roots()
+        && options.pin_roots
+        && cid::identity_data(&root).is_none()
+        && let Some(plan) = Box::pin(begin_layout(ctx, wish)).await?
+    {
+        let root = Cid::from(private::key(caller.audience(), &root));
+        let (blocks, bytes) =
+            Box::pin(car_into_parts(ctx, car, &root, &plan, &events, caller)).await?;
+        let kept =
+            keep_parts(ctx, pin_of(ctx, root.clone(), &options), &plan, &events, caller).await?;
+        let root = CarRoot {
+            pinned: true,
+            copies: kept.copies,
+            index: kept.index,
+            dropped: kept.dropped,
+            ..loose(&root)
+        };
+        return Ok(CarImported { roots: vec![root], blocks, bytes, stored_blocks: blocks });
+    }
     let flight = ctx.flights.begin(upload_store(ctx, caller));
     let (blocks, told) = (flight.blocks(), events.clone());
     let (pins_roots, until_ms) = (options.pin_roots, grace_ends_ms(ctx));
@@ -127,21 +159,23 @@ async fn wishes(
             )));
         }
         let (kind, size_bytes) = kind_and_size(ctx, &cid).await;
-        wishes.push(PinAddRequest {
-            source: options.source,
-            name: options.name.clone(),
-            metadata: options.metadata.clone(),
-            size_bytes,
-            kind,
-            replicas_min: options.replicas_min,
-            replicas_max: options.replicas_max,
-            expires_in_ms: options.expires_in_ms,
-            constraint: options.constraint.clone(),
-            private: options.private.filter(|_| ctx.level().has(Feature::Private)),
-            ..PinAddRequest::of(cid)
-        });
+        wishes.push(PinAddRequest { size_bytes, kind, ..pin_of(ctx, cid, options) });
     }
     Ok(wishes)
+}
+
+fn pin_of(ctx: &Context, root: Cid, options: &CarOptions) -> PinAddRequest {
+    PinAddRequest {
+        source: options.source,
+        name: options.name.clone(),
+        metadata: options.metadata.clone(),
+        replicas_min: options.replicas_min,
+        replicas_max: options.replicas_max,
+        expires_in_ms: options.expires_in_ms,
+        constraint: options.constraint.clone(),
+        private: options.private.filter(|_| ctx.level().has(Feature::Private)),
+        ..PinAddRequest::of(root)
+    }
 }
 
 /// Gives out a DAG; see `api::Node::export_car`.
@@ -188,14 +222,13 @@ struct Taken {
 /// Stores every block of a CAR that is not here. Those that no pin will keep are kept until `until_ms`. Runs on a
 /// thread for blocking work.
 fn take_in(
-    car: Box<dyn Read + Send>,
+    mut car: Car,
     blocks: &BlockStore,
     events: &mpsc::Sender<AddEvent>,
     pins_roots: bool,
     until_ms: Option<u64>,
     audience: Option<Audience>,
 ) -> Result<Taken, Failure> {
-    let mut car = CarReader::open(car).map_err(|error| car_failure(&error))?;
     // An empty identity CID is the usual placeholder for a root.
     let is_pinned = pins_roots && car.roots().iter().any(|root| root.hash().size() > 0);
     let mut compared = BTreeMap::new();
@@ -253,22 +286,6 @@ fn keep_unpinned(
     }
     is_reached.retain(|_, is_reached| !can_pin || !*is_reached);
     if is_reached.is_empty() { Ok(()) } else { blocks.keep_until(is_reached.keys(), until_ms) }
-}
-
-fn car_failure(error: &CarError) -> Failure {
-    let message = format!("can't import the CAR: {}", with_causes(error));
-    match error {
-        CarError::Read { .. } => failure(Code::Read, message)
-            .hint("nothing was pinned; send it again, blocks already stored are not rewritten"),
-        CarError::NotACar { .. } | CarError::Version { .. } => failure(Code::Car, message)
-            .hint("nothing was pinned; create a CAR with `dag.export` or Kubo"),
-        CarError::Block { source: VerifyError::Unverifiable { .. }, .. } => {
-            failure(Code::Hash, message).hint(format!("nothing was pinned; {KNOWN}"))
-        }
-        _ => {
-            failure(Code::Car, message).hint("nothing was pinned; get an undamaged copy of the CAR")
-        }
-    }
 }
 
 /// A DAG on its way out, depth first in the order of the links, so that the same DAG gives the same bytes

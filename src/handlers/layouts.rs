@@ -1,6 +1,6 @@
 //! Spread and erasure-coded pins: checking requests for them, and the leader's side of building their layouts.
 
-pub(crate) mod import;
+pub mod import;
 pub mod recovery;
 pub mod writer;
 

@@ -15,6 +15,7 @@ pub mod completeness;
 pub mod content;
 pub mod context;
 mod dag;
+pub mod dag_batches;
 pub mod deny;
 mod denylist;
 mod describe;

@@ -65,7 +65,7 @@ pub struct PassedOver {
     /// Those who are not heard of: nobody is to wait until they return or are given up.
     away: BTreeSet<NodeId>,
     /// Tells who is short of space.
-    usage: BTreeMap<NodeId, Usage>,
+    pub usage: BTreeMap<NodeId, Usage>,
     /// [`Bug::Zones`].
     ignores_zones: bool,
 }

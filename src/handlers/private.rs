@@ -1,20 +1,15 @@
-//! Private content: where it is, for which audience a caller writes, and copying it to another.
+//! Private content: where it is, and for which audience a caller writes.
 
+pub mod copying;
 pub mod pins;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::ipfs::read::{Access, Blocks, DagReader};
-use ipfs_kit_actors::content::ipfs::verified;
-use ipfs_kit_actors::content::leases::Flight;
+use ipfs_kit_actors::content::ipfs::read::{Access, Blocks};
 use ipfs_kit_actors::content::outside::remotes::FromRemotes;
 use ipfs_kit_actors::content::tiers::Purpose;
-use ipfs_kit_actors::ports::{WorkLane, work};
-use ipfs_kit_content::cid::Block;
-use ipfs_kit_content::read::{Extent, Lookahead};
-use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
@@ -27,17 +22,11 @@ use ipfs_kit_core::records::TableId;
 pub use crate::audiences::{access, grant, may_read, own_audience, readable};
 use crate::callers::Privacy;
 use crate::content::{blocks_of, read_failure};
-use crate::quotas::upload_store;
-use crate::refusals::{put_failure, stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
 /// How often, and at what interval, a node looks whether it has received a row that it has just asked for.
 const ARRIVAL_LOOKS: u32 = 100;
 const ARRIVAL_PAUSE: Duration = Duration::from_millis(20);
-
-/// Bytes and blocks that are copied together.
-const BATCH_BYTES: usize = 4 << 20;
-const BATCH_BLOCKS: usize = 1024;
 
 /// The internal CID of a block if the caller finds it among private content, and otherwise the public one.
 pub async fn locate(ctx: &Context, cid: &Cid, caller: Caller) -> Result<Cid, Failure> {
@@ -155,50 +144,4 @@ pub async fn blocks_of_pin(ctx: &Context, cids: &[ParsedCid]) -> FromRemotes {
             FromRemotes { has_failed: error.has_remote_failed(), ..FromRemotes::default() }
         }
     }
-}
-
-/// Stores a private DAG on this node as public content. It is durable, and kept until the flight ends.
-pub async fn publish(
-    ctx: &Context,
-    root: &Cid,
-    is_direct: bool,
-    caller: Caller,
-) -> Result<Flight, Failure> {
-    copy(ctx, root, None, is_direct, caller).await
-}
-
-/// The same for any audience `to`. The blocks are read in that of `root`, or else in public.
-async fn copy(
-    ctx: &Context,
-    root: &Cid,
-    to: Option<Audience>,
-    is_direct: bool,
-    caller: Caller,
-) -> Result<Flight, Failure> {
-    let flight = ctx.flights.begin(upload_store(ctx, caller));
-    let top = ipfs_kit_core::pin::direct::scope(&root.public(), is_direct);
-    let blocks = Blocks { purpose: Purpose::Warm, ..blocks_of(ctx, root.clone(), caller).await };
-    let mut dag = DagReader::new(blocks, Lookahead::new(top, Extent::ALL).distinct(true));
-    let broken = |error| walk_failure(&error);
-    let mut walk = DagWalk::new([top], LeafMemory::First(0)).map_err(broken)?;
-    while !walk.is_done() {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while bytes < BATCH_BYTES
-            && batch.len() < BATCH_BLOCKS
-            && let Some(cid) = walk.next(1).pop()
-        {
-            let data = dag.block(cid).await.map_err(|error| read_failure(&error))?;
-            walk.visited(&cid, Some(&data)).map_err(broken)?;
-            bytes += data.len();
-            batch.push(Block { cid, data });
-        }
-        let (store, is_last) = (flight.blocks(), walk.is_done());
-        let put = move || {
-            store.put_verified(&verified(to, batch))?;
-            if is_last { store.sync() } else { Ok(()) }
-        };
-        let stored = work(&*ctx.executor, WorkLane::Bulk, put).await;
-        stored.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
-    }
-    Ok(flight)
 }

@@ -17,7 +17,7 @@ use ipfs_kit_core::task::spec::TaskSpec;
 use ipfs_kit_handlers::claims::untyped::untyped_claims;
 use ipfs_kit_handlers::here::is_pinning;
 use ipfs_kit_handlers::here::protect_local_content;
-use ipfs_kit_handlers::private::pins::choose_root;
+use ipfs_kit_handlers::private::copying::choose_root;
 use ipfs_kit_handlers::private::{may_read, readable};
 use ipfs_kit_handlers::{Caller, Context};
 use ipfs_kit_standalone::requests;

@@ -47,11 +47,19 @@ pub(crate) struct GroupWriter {
     /// The part size doubles after every [`GROUPS_PER_SIZE`] groups, up to this.
     pub(crate) part_bytes_max: u64,
     groups: u64,
+    pub(crate) has_nodes: bool,
 }
 
 impl GroupWriter {
     pub(crate) fn new(code: Code, audience: Option<Audience>, part_bytes: u64) -> Self {
-        let part = |shard| Part { code, group: Vec::new(), shard, audience, entries: Vec::new() };
+        let part = |shard| Part {
+            code,
+            group: Vec::new(),
+            shard,
+            audience,
+            entries: Vec::new(),
+            has_nodes: false,
+        };
         Self {
             code,
             audience,
@@ -63,6 +71,7 @@ impl GroupWriter {
             weight: 0,
             part_bytes_max: 0,
             groups: 0,
+            has_nodes: false,
         }
     }
 
@@ -101,13 +110,18 @@ impl GroupWriter {
         {
             self.encode(PARITY_BLOCK_BYTES.min(left as usize), parity)?;
         }
-        let Self { code, audience, mut part_bytes, part_bytes_max, groups, .. } = *self;
+        let Self { code, audience, mut part_bytes, part_bytes_max, groups, has_nodes, .. } = *self;
         if (groups + 1).is_multiple_of(GROUPS_PER_SIZE) && 2 * part_bytes <= part_bytes_max {
             part_bytes *= 2;
         }
-        let next =
-            Self { part_bytes_max, groups: groups + 1, ..Self::new(code, audience, part_bytes) };
-        let full = std::mem::replace(self, next);
+        let next = Self {
+            part_bytes_max,
+            groups: groups + 1,
+            has_nodes,
+            ..Self::new(code, audience, part_bytes)
+        };
+        let mut full = std::mem::replace(self, next);
+        full.parts[0].has_nodes = has_nodes;
         Ok(Some(Group::new(self.code, full.parts)))
     }
 

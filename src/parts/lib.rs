@@ -19,4 +19,4 @@ pub use group_writer::{FIRST_PART_BYTES, group_count};
 pub use ipfs_kit_model::layout::Code;
 pub use part::{Entry, Part};
 pub use rebuild::Rebuild;
-pub use splitter::{Output, Splitter};
+pub use splitter::{Output, Splitter, is_leaf};

@@ -1,6 +1,5 @@
 //! A part, and its list: the dag-cbor block that is pinned to keep the part's blocks.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ipfs_kit_content::cid::{Block, Cid, Codec, Version, identity_data, sha2_256_cid, verifiable};
@@ -41,6 +40,8 @@ pub struct Part {
     pub(crate) shard: u8,
     pub(crate) audience: Option<Audience>,
     pub(crate) entries: Vec<Entry>,
+    /// Whether its blocks may have links.
+    pub(crate) has_nodes: bool,
 }
 
 impl Part {
@@ -61,6 +62,7 @@ impl Part {
             shard: 0,
             audience,
             entries: Vec::new(),
+            has_nodes: false,
         };
         let block = |chunk: &[u8]| {
             let Block { cid, data } = Block::raw(chunk.to_vec().into());
@@ -75,6 +77,11 @@ impl Part {
         self.code == Code::NONE && self.group == MANIFEST
     }
 
+    /// Whether none of its blocks has links, neither with the codec that it came with nor as dag-pb.
+    pub fn has_only_leaves(&self) -> bool {
+        !self.has_nodes && !self.is_manifest()
+    }
+
     pub fn list(&self) -> Result<Block, Error> {
         let links = self.entries.iter().map(|it| Ipld::Link(private::public(&it.cid)));
         let sizes = self.entries.iter().map(|it| Ipld::Integer(it.len.into()));
@@ -87,7 +94,9 @@ impl Part {
             ("blocks", Ipld::List(links.collect())),
             ("sizes", Ipld::List(sizes.collect())),
         ];
-        let value = Ipld::Map(BTreeMap::from(fields.map(|(key, value)| (key.to_owned(), value))));
+        let fields =
+            fields.into_iter().chain(self.has_nodes.then_some(("nodes", Ipld::Bool(true))));
+        let value = Ipld::Map(fields.map(|(key, value)| (key.to_owned(), value)).collect());
         let data = ipld::encode(Codec::DagCbor, &value)?;
         let cid = sha2_256_cid(Version::V1, Codec::DagCbor, &data);
         Ok(Block { cid: private::key(self.audience, &cid), data: data.into() })
@@ -127,7 +136,8 @@ impl Part {
         if group.len() != 32 || usize::from(shard) >= code.shards() || blocks.len() > BLOCKS_MAX {
             return None;
         }
-        let mut part = Self { code, group, shard, audience, entries: Vec::new() };
+        let has_nodes = code == Code::NONE && fields.contains_key("nodes");
+        let mut part = Self { code, group, shard, audience, entries: Vec::new(), has_nodes };
         for (link, len) in blocks.iter().zip(list("sizes")?) {
             let (Ipld::Link(cid), len @ ..=MAX_BLOCK_LEN_BYTES) = (link, number(len)?) else {
                 return None;

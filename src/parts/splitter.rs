@@ -1,6 +1,6 @@
 //! Cuts a DAG into groups of leaves, and parts for everything that is needed to find and rebuild them.
 
-use ipfs_kit_content::cid::{Block, VerifyError, identity_data, verifiable};
+use ipfs_kit_content::cid::{Block, Cid, Codec, VerifyError, identity_data, verifiable};
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
 use ipfs_kit_content::links::links;
 use ipfs_kit_content::private::Audience;
@@ -30,11 +30,9 @@ pub struct Splitter {
 impl Splitter {
     /// A part has `part_bytes` on average, but no more than 1 GiB or 6,144 blocks.
     pub fn new(code: Code, audience: Option<Audience>, part_bytes: u64) -> Self {
-        Self {
-            audience,
-            leaves: GroupWriter::new(code, audience, part_bytes),
-            nodes: GroupWriter::new(Code::NONE, audience, part_bytes),
-        }
+        let mut nodes = GroupWriter::new(Code::NONE, audience, part_bytes);
+        nodes.has_nodes = true;
+        Self { audience, leaves: GroupWriter::new(code, audience, part_bytes), nodes }
     }
 
     /// Lets the parts of leaves grow with the content, whose size need not be known.
@@ -58,7 +56,7 @@ impl Splitter {
         if len_bytes > MAX_BLOCK_LEN_BYTES {
             return Err(VerifyError::TooLarge { cid: Box::new(block.cid), len_bytes }.into());
         }
-        if links(&block.cid, &block.data)?.is_empty() {
+        if is_leaf(block)? {
             let mut parity = Vec::new();
             let group = self.leaves.push(block, &mut parity)?;
             self.emit_leaves(parity, group, &mut out)?;
@@ -92,6 +90,14 @@ impl Splitter {
         out.push(Output::Leaves(group));
         Ok(())
     }
+}
+
+/// Whether a block belongs in [`Output::Leaves`]. Parts know blocks by their hash alone, so it must have no links as
+/// dag-pb either.
+pub fn is_leaf(Block { cid, data }: &Block) -> Result<bool, Error> {
+    let as_node = || links(&Cid::new_v1(Codec::DagPb.code(), *cid.hash()), data);
+    Ok(links(cid, data)?.is_empty()
+        && (Codec::of(cid) == Some(Codec::DagPb) || as_node().ok().is_none_or(|it| it.is_empty())))
 }
 
 fn emit_nodes(group: Option<Group>, out: &mut Vec<Output>) -> Result<(), Error> {

@@ -36,6 +36,13 @@ def verify(cluster: Cluster, histories: list[History], _: Step) -> None:
     check_health(cluster, needed_blocks(histories))
 
 
+@event(0, "files files settled both")
+def choose_layouts(cluster: Cluster, _: list[History], step: Step) -> None:
+    files = {"files.spread_above": "0B"} if step.shape != "settled" else {}
+    settled = {"erasure.code": "2+1", "erasure.after": "1s", "erasure.size_min": "0B"} if step.shape != "files" else {}
+    cluster.call("cluster.config.set", values=files | settled)
+
+
 @event(1, operations="user.add user.rm api.token.create")
 def purge_user(cluster: Cluster, histories: list[History], _: Step) -> None:
     user, request = USERS[-1], Request()

@@ -142,6 +142,8 @@ def draw_plan(seeds: list[int]) -> Plan:
         add(last - rng.randrange(2), event, "backup")
     for do in ending:
         add(last, event, do)
+    if rng.random() < 0.5:
+        add(0, event, "choose_layouts")
     return Plan(setup, sorted(steps, key=lambda it: it.round))
 
 

@@ -118,6 +118,8 @@ def free(cluster: Cluster, histories: list[History], step: Step) -> None:
                 raise Failed(f"nothing is claimed, but the bucket still has {key}")
 
     blocks = {cid[-32:]: f"seed {it.seed}" for it in histories for dag in it.dags.values() for cid in dag.blocks}
+    # Spread files keep a few removed bytes until they have been idle for minutes.
+    cluster.call("cluster.config.set", values={"files.spread_above": "none"})
     for user in (OPERATOR, *USERS):
         cluster.retry(partial(empty_files, user))
     retry(attempt, LEASE_SECONDS + cluster.patience_seconds)

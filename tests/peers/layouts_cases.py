@@ -3,9 +3,11 @@
 import itertools
 import json
 import os
+import shutil
 import sys
 import time
 
+import layouts_files
 from harness.nodes import wait_for
 from harness.runner import parser_of, run
 from layouts_nodes import MIB, STEP_SECONDS_MAX, Cluster, digest_of_output, large_file
@@ -274,6 +276,22 @@ def a_root_without_its_parts_is_not_recovered_as_healthy(network):
     assert {it["cid"] for it in cluster.master.json("pin", "ls") + waiting} >= set(held)
 
 
+def a_car_and_a_change_of_privacy_stream_through_a_small_node(network):
+    (cluster, file, digest), plain, car = small_cluster(network), network.own(), network.path()
+    master, cid = cluster.master, plain.add(file)
+    with plain.background("dag", "export", cid) as process, car.open("wb") as output:
+        shutil.copyfileobj(process.stdout, output)
+    with car.open("rb") as whole:
+        (short := network.path()).write_bytes(whole.read(3 * MIB))
+    assert "nothing was pinned" in master.error("dag", "import", short, *ERASURE)
+    master.run("dag", "import", car, "--private", *ERASURE)
+    cluster.wait_for_layout(cid, "4+2", 2)
+    master.run("pin", "add", cid, "--private=false", "--wait", *ERASURE)
+    wait_for("only the public pin is left", lambda: [it.get("private") for it in master.json("pin", "ls")] == [None])
+    with cluster.without(*cluster.workers[:2]):
+        assert digest_of_output(master, "cat", cid) == digest
+
+
 def an_add_that_does_not_fit_fails_and_leaves_nothing(network):
     cluster = Cluster(network, 3, 32 * MIB)
     assert "out of space" in cluster.master.error("add", network.file(100 * MIB), "--erasure", "2+1")
@@ -300,8 +318,10 @@ CASES = [
     a_build_that_does_not_fit_frees_its_parts,
     a_backup_that_lacks_a_pin_is_restored,
     a_root_without_its_parts_is_not_recovered_as_healthy,
+    a_car_and_a_change_of_privacy_stream_through_a_small_node,
     an_add_that_does_not_fit_fails_and_leaves_nothing,
     too_few_domains_are_refused,
+    *layouts_files.CASES,
 ]
 
 if __name__ == "__main__":

@@ -131,7 +131,12 @@ impl Entry {
     pub fn recovered(cid: Cid, is_direct: bool, expiry_ms: u64) -> Self {
         let metadata = FilesRoot::from_expiry(expiry_ms).map(FilesRoot::metadata);
         let metadata = metadata.or(LayoutMark::from_expiry(expiry_ms).map(LayoutMark::metadata));
-        let metadata = direct::marked(metadata.unwrap_or_default(), is_direct);
+        let mut metadata = metadata.unwrap_or_default();
+        // No claim of mutable files is direct, so they were spread.
+        if is_direct && FilesRoot::from_expiry(expiry_ms).is_some() {
+            metadata.extend(LayoutMark::Root(layout::Code::NONE, NEVER).metadata());
+        }
+        let metadata = direct::marked(metadata, is_direct);
         Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 })
     }
 

@@ -1,14 +1,19 @@
 //! Spread and erasure-coded pins.
 
-use ipfs_kit_actors::api::AddOptions;
+use std::collections::BTreeSet;
+
+use ipfs_kit_actors::api::{self, AddOptions};
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{LAYOUT_KEY, is_split};
 use ipfs_kit_core::member::Role;
+use ipfs_kit_core::ops::{ClusterConfigSet, ConfigSetRequest};
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::runner::{play_scene, play_scene_with};
 use ipfs_kit_simulations::scenarios::client::{self, Added};
 use ipfs_kit_simulations::scenarios::convergence::{self, REST_MS};
+use ipfs_kit_simulations::scenarios::files::{FILE, FileWriter};
 use ipfs_kit_simulations::scenarios::{LEECHER, WORKERS, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
@@ -121,5 +126,51 @@ fn the_shards_of_one_lost_worker_after_the_other_are_rebuilt() {
             stage.cluster.borrow_mut().crash(worker, Outage::Power);
         }
         client::read_back(stage, LEECHER, &cid).await
+    });
+}
+
+/// Each round commits until a crash, which comes one log entry later than the one before. That also reaches compactions.
+#[test]
+fn spread_files_keep_every_write_despite_a_crash_at_any_step() {
+    let members =
+        [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("w3", Role::Worker)];
+    play_scene_with(&members, 10, async |stage| {
+        story::gather(stage).await?;
+        let cluster = stage.cluster.clone();
+        let request = ConfigSetRequest {
+            values: [("files.spread_above".into(), "0B".into())].into(),
+            base: None,
+        };
+        let set = client::ask(&cluster, HostId(0), "spread the files", |node| async move {
+            api::run::<ClusterConfigSet>(&*node, request).await
+        });
+        stage.during(set).await?.unwrap();
+        let (mut layouts, mut groups_max) = (BTreeSet::new(), 0);
+        for entries in 0..36 {
+            let (at, writer) = (HostId(entries % 4), FileWriter::new(stage, 0));
+            stage.during(writer.write(at, format!("{FILE}-{entries}"))).await?;
+            let until = stage.checkers().newest() + entries as u64;
+            let write = tokio::task::spawn_local(async move {
+                writer.write(at, format!("{FILE}-{entries}-cut")).await
+            });
+            while stage.checkers().newest() < until && !write.is_finished() {
+                stage.step().await?;
+            }
+            (0..members.len())
+                .for_each(|host| cluster.borrow_mut().crash(HostId(host), Outage::Power));
+            convergence::heal(&mut cluster.borrow_mut());
+            stage.until("rest after the crash", REST_MS, at_rest).await?;
+            let (_, leader) = cluster.borrow().leader().unwrap();
+            let layout = leader.state(|state| {
+                let root = state.namespace(Owner::Cluster).unwrap().root().unwrap().clone();
+                state.layouts().of(&root).map(|(id, it)| (id, it.groups.len())).next().unwrap()
+            });
+            let (id, groups) = layout.unwrap();
+            layouts.insert(id);
+            groups_max = groups_max.max(groups);
+        }
+        assert!(stage.ledger.borrow().files.len() >= 36);
+        assert!((2..12).contains(&layouts.len()) && groups_max < 50, "{layouts:?}, {groups_max}");
+        convergence::run(stage, None).await
     });
 }

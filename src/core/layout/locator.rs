@@ -16,14 +16,16 @@ pub struct Locator {
     blocks: BTreeSet<(BlockKey, PartPlace)>,
     /// The lists of the groups that are known, by the number that their places have.
     groups: BTreeMap<u32, Vec<Cid>>,
+    /// Those of them whose first part has only leaves.
+    leaves: BTreeSet<u32>,
     /// The first list of each of them.
     known: BTreeSet<Cid>,
     last: u32,
     has_ended_groups: bool,
     /// Where the current purge goes on.
     purged: Option<Bound<(BlockKey, PartPlace)>>,
-    /// How many groups of each layout have been looked at.
-    seen: BTreeMap<LayoutId, usize>,
+    /// How many groups of each layout have been looked at, and how many it had dropped then.
+    seen: BTreeMap<LayoutId, (usize, u64)>,
     /// The groups whose lists have yet to be read.
     pub unread: VecDeque<u32>,
 }
@@ -36,11 +38,14 @@ impl Locator {
         if self.seen.len() < before {
             self.known.retain(|first| is_pinned(first));
             self.groups.retain(|_, lists| self.known.contains(&lists[0]));
+            self.leaves.retain(|group| self.groups.contains_key(group));
             self.has_ended_groups |= self.groups.len() < groups;
             self.unread.retain(|group| self.groups.contains_key(group));
         }
         for (id, layout) in layouts.iter() {
-            let seen = self.seen.insert(id, layout.groups.len()).unwrap_or(0);
+            let (seen, dropped) =
+                self.seen.insert(id, (layout.groups.len(), layout.dropped)).unwrap_or_default();
+            let seen = seen.saturating_sub(layout.dropped.saturating_sub(dropped) as usize);
             for lists in layout.groups.iter().skip(seen) {
                 if lists.first().is_some_and(|first| self.known.insert(first.clone())) {
                     self.last += 1;
@@ -67,6 +72,19 @@ impl Locator {
 
     pub fn lists(&self, group: u32) -> Option<&[Cid]> {
         self.groups.get(&group).map(Vec::as_slice)
+    }
+
+    /// For a manifest, whose blocks are no content. Its end then causes no purge.
+    pub fn ignore(&mut self, group: u32) {
+        self.groups.remove(&group);
+    }
+
+    pub fn note_only_leaves(&mut self, group: u32) {
+        self.leaves.insert(group);
+    }
+
+    pub fn has_only_leaves(&self, group: u32) -> bool {
+        self.leaves.contains(&group)
     }
 
     pub fn insert(&mut self, blocks: impl IntoIterator<Item = (BlockKey, PartPlace)>) {

@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use super::{Risk, replica_risk, replica_status};
-use crate::claim::Claim;
+use crate::claim::{Claim, Owner};
 use crate::id::{Cid, NodeId};
 use crate::layout::{self, Layout, LayoutId, Phase};
 use crate::ops::{LayoutInfo, LayoutState, PinStatusKind};
@@ -30,8 +30,8 @@ fn health(
     (id, layout): (LayoutId, &Layout),
 ) -> Health {
     match layout.phase {
-        Phase::Complete(_) if state.is_intact(id, away) => return (PinStatusKind::Pinned, None),
-        Phase::Complete(_) => {}
+        Phase::Complete if state.is_intact(id, away) => return (PinStatusKind::Pinned, None),
+        Phase::Complete => {}
         Phase::Building(Some(_)) => return (PinStatusKind::Failed, Some(Risk::Unavailable)),
         Phase::Building(None) | Phase::Ended => return (PinStatusKind::Pinning, None),
     }
@@ -72,6 +72,10 @@ pub(super) fn claim_status(
 ) -> Option<(PinStatusKind, bool)> {
     let scheme = claim.scheme().filter(|_| !state.relies_on_replicas(root, claim))?;
     let (id, layout) = state.layouts().target(root, &scheme)?;
+    // Damage elsewhere in mutable files must not hold up a commit, such as the one that removes the damaged file.
+    if claim.owner == Owner::Files && claim.expires_ms.is_some() && layout.is_complete() {
+        return None;
+    }
     let is_kept =
         layout.is_complete() && (state.is_intact(id, away) || !state.has_lost_content(layout));
     Some((health(state, away, (id, layout)).0, is_kept))
@@ -121,13 +125,14 @@ pub(super) fn infos(state: &ClusterState, away: &BTreeSet<NodeId>, root: &Cid) -
             || state.layouts().target(root, &layout.scheme).is_none_or(|it| it.0 != id),
         code: layout.scheme.code,
         state: match layout.phase {
-            Phase::Complete(_) => LayoutState::Complete,
+            Phase::Complete => LayoutState::Complete,
             Phase::Building(Some(_)) => LayoutState::Failed,
             Phase::Building(None) | Phase::Ended => LayoutState::Building,
         },
         parts: layout.parts().count() as u64,
         bytes: layout.bytes,
         lacking_parts: if state.is_intact(id, away) { 0 } else { state.lacking_parts(layout) },
+        lost_parts: if state.is_intact(id, away) { 0 } else { state.lost_parts(layout) },
         tolerates: layout.is_complete().then(|| state.tolerance(layout, away)).flatten(),
         error: if let Phase::Building(error) = &layout.phase { error.clone() } else { None },
     };

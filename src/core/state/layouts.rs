@@ -25,12 +25,15 @@ use crate::pin::{ContentKind, Pin, PinSpec, ReplicaState, SharedPin};
 use crate::records::{TableId, Write};
 
 mod automatic;
+mod files;
 mod recovery;
 mod release;
 #[cfg(test)]
 mod tests;
 mod tolerance;
+mod versions;
 
+pub use files::Upkeep;
 pub use release::Releasable;
 
 /// The row by which members that are no masters know that there are parts.
@@ -99,9 +102,9 @@ impl ClusterState {
     }
 
     /// For an archived pin whose remote copy has just been checked.
-    pub(super) fn end_layouts_of(&mut self, root: &Cid) {
+    pub(super) fn end_layouts_of(&mut self, root: &Cid, out: &mut Vec<Change>) {
         for id in Vec::from_iter(self.layouts.of(root).map(|(id, _)| id)) {
-            self.end_layout(id);
+            self.detach_root(id, root, out);
         }
     }
 
@@ -156,7 +159,7 @@ impl ClusterState {
                 .filter(|(id, it)| !is_pinned || !it.is_complete() && !is_target(*id, it));
             Vec::from_iter(unneeded.map(|(id, _)| id))
                 .into_iter()
-                .for_each(|id| self.end_layout(id));
+                .for_each(|id| self.detach_root(id, &root, out));
             self.take_size(&root, out);
             self.publish_layouts(out);
         }
@@ -174,6 +177,9 @@ impl ClusterState {
             .filter(|(_, it)| it.until_ms.is_some() && it.scheme == *scheme);
         for id in Vec::from_iter(imports.map(|(id, _)| id)) {
             self.layouts.edit(id, |layout| (layout.until_ms, layout.since) = (None, index));
+            // The root that it was made for may be gone.
+            let roots = self.layouts.get(id).into_iter().flat_map(|it| it.roots.keys());
+            self.layouts.touched.extend(Vec::from_iter(roots.filter(|it| *it != root).cloned()));
         }
         if self.layouts.target(root, scheme).is_none() {
             self.begin_layout(root, scheme);
@@ -192,8 +198,8 @@ impl ClusterState {
 
     /// `None` for an import.
     fn begin_successor(&mut self, id: LayoutId) -> Result<Option<LayoutId>, Refusal> {
-        let Layout { root, scheme, .. } = self.layout(id)?;
-        let (root, scheme) = (root.clone(), scheme.clone());
+        let Layout { roots, scheme, .. } = self.layout(id)?;
+        let (root, scheme) = (roots.keys().next().cloned(), scheme.clone());
         Ok(root.map(|root| self.begin_layout(&root, &scheme)))
     }
 
@@ -208,10 +214,7 @@ impl ClusterState {
 
     /// No holder of a split pin can measure it.
     fn take_size(&mut self, root: &Cid, out: &mut Vec<Change>) {
-        let size = self.layouts.of(root).find_map(|(_, it)| match it.phase {
-            Phase::Complete(size) => Some(size),
-            _ => None,
-        });
+        let size = self.layouts.of(root).find_map(|(_, it)| Some(it.version(root)?.size));
         let Some((size, (slot, pin))) = size.zip(self.pin_at(root)) else { return };
         if self.claims.sizes.verified(slot).is_none() {
             let kind = if size.kind == ContentKind::Unknown { pin.spec.kind } else { size.kind };
@@ -238,7 +241,8 @@ impl ClusterState {
     fn end_layout(&mut self, id: LayoutId) {
         // Long past, and different for each page, so that the planner takes none for a repetition.
         self.layouts.edit(id, |it| {
-            (it.root, it.phase, it.until_ms) = (None, Phase::Ended, Some(it.groups.len() as u64))
+            it.roots.clear();
+            (it.phase, it.until_ms) = (Phase::Ended, Some(it.groups.len() as u64))
         });
     }
 
@@ -249,21 +253,20 @@ impl ClusterState {
             && let Some((_, id)) =
                 self.layouts.next_deadline().filter(|(at_ms, _)| *at_ms <= self.clock_ms)
         {
-            let (group, name) = (self.layouts.pop_group(id), id.claim_name());
+            let group = self.layouts.pop_group(id);
             self.end_layout(id);
-            for part in group.iter().flatten() {
-                self.end_claims(
-                    part,
-                    |claim| claim.owner == Owner::Parts && claim.name == name,
-                    out,
-                );
-            }
+            group.iter().flatten().for_each(|part| self.unclaim_part(id, part, out));
             left = left.saturating_sub(group.as_ref().map_or(1, Vec::len));
             if group.is_none() {
                 self.layouts.remove(id);
                 self.publish_layouts(out);
             }
         }
+    }
+
+    fn unclaim_part(&mut self, id: LayoutId, part: &Cid, out: &mut Vec<Change>) {
+        let name = id.claim_name();
+        self.end_claims(part, |claim| claim.owner == Owner::Parts && claim.name == name, out);
     }
 
     /// After its parts have been loaded.
@@ -341,11 +344,12 @@ impl ClusterState {
     fn judge_content(&self, id: LayoutId, content: &LayoutContent) -> Result<&Layout, Refusal> {
         let layout = self.layout(id)?;
         // A restore may have undone some of the builder's steps.
-        if layout.root.as_ref().is_some_and(|root| *root != content.root)
+        if !(layout.roots.is_empty() || layout.roots.contains_key(&content.root))
             || (layout.groups.len() as u64) < content.groups
         {
             return Err(conflict("some of its parts are no longer pinned"));
         }
+        content.base.map_or(Ok(()), |base| self.judge_extension(base, layout, &content.root))?;
         Ok(layout)
     }
 
@@ -355,15 +359,17 @@ impl ClusterState {
             || self.needs_rebuild(id)
     }
 
-    /// Whether a layout that claims want has lost content, and has no successor.
+    /// Whether a layout that claims want has lost content, and has no successor. An extended one is compacted instead.
     pub fn needs_rebuild(&self, id: LayoutId) -> bool {
         let is_target = |it: &Layout| {
-            let root = it.root.as_ref().filter(|root| self.schemes_of(root).contains(&it.scheme));
+            let root =
+                it.roots.keys().next().filter(|root| self.schemes_of(root).contains(&it.scheme));
             root.and_then(|root| self.layouts.target(root, &it.scheme))
                 .is_some_and(|(at, _)| at == id)
         };
         self.layouts.get(id).is_some_and(|it| {
             it.is_complete()
+                && it.baseline.is_none()
                 && !self.is_intact(id, &BTreeSet::new())
                 && self.has_lost_content(it)
                 && is_target(it)
@@ -440,17 +446,6 @@ impl ClusterState {
             }
         }
         Ok(())
-    }
-
-    fn complete_layout(&mut self, id: LayoutId, content: &LayoutContent, out: &mut Vec<Change>) {
-        let LayoutContent { root, size, .. } = content;
-        self.layouts
-            .edit(id, |it| (it.root, it.phase) = (Some(root.clone()), Phase::Complete(*size)));
-        self.layouts.touched.insert(root.clone());
-        // The planner and those who wait hear of it by the pin's revision.
-        if let Some(pin) = self.pins.get(root).map(SharedPin::read) {
-            self.put_pin(root, Some(Pin { revision: self.index, ..pin }), out);
-        }
     }
 
     /// What is wrong with the layouts, in words.

@@ -169,7 +169,7 @@ impl ClusterState {
         let Some(mut pin) = self.pins.get(root).map(SharedPin::read) else { return };
         self.note_copies(root, Some(&pin), evidence);
         if pin.spec.replicas_max == 0 {
-            self.end_layouts_of(root);
+            self.end_layouts_of(root, out);
             for node in std::mem::take(&mut pin.replicas).keys() {
                 self.emit_replica(&pin, *node);
             }

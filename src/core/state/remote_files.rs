@@ -16,9 +16,10 @@ use crate::files::read_namespace;
 use crate::files::{self, NAMESPACE_KEY};
 use crate::id::{Cid, NodeId};
 use crate::index;
+use crate::layout::AUTO_KEY;
 use crate::member::Member;
 use crate::pin::network::PUBLIC_KEY;
-use crate::pin::{ContentKind, PinSpec};
+use crate::pin::{ContentKind, PinSpec, SharedPin};
 use crate::records::{TableId, Write};
 use crate::remote::files::{Progress, covers};
 use crate::remote::objects::Marker;
@@ -50,28 +51,35 @@ fn metadata_of(namespace: &str) -> BTreeMap<String, String> {
     metadata
 }
 
-/// A permanent claim on a directory. The planner finds its holders.
-fn unplaced(
-    root: &Cid,
-    name: String,
-    metadata: BTreeMap<String, String>,
-    (replicas_min, replicas_max): (u16, u16),
-) -> PlacedClaim {
-    let spec = PinSpec {
-        cid: root.clone(),
-        name,
-        metadata,
-        replicas_min,
-        replicas_max,
-        expires_ms: None,
-        size_bytes: None,
-        kind: ContentKind::Directory,
-        origin: None,
-    };
-    PlacedClaim { placed: Placed { spec, holders: Vec::new() }, constraint: Constraint::default() }
-}
-
 impl ClusterState {
+    /// A permanent claim on a root of mutable files, which stays spread if it is. The planner finds its holders.
+    fn unplaced(
+        &self,
+        root: &Cid,
+        name: String,
+        mut metadata: BTreeMap<String, String>,
+        replicas: (u16, u16),
+    ) -> PlacedClaim {
+        let scheme = self.files_scheme(root);
+        metadata.extend(scheme.as_ref().map(|it| (AUTO_KEY.to_owned(), it.code.to_string())));
+        let (replicas_min, replicas_max) = scheme.map_or(replicas, |it| it.replicas);
+        let spec = PinSpec {
+            cid: root.clone(),
+            name,
+            metadata,
+            replicas_min,
+            replicas_max,
+            expires_ms: None,
+            size_bytes: None,
+            kind: ContentKind::Directory,
+            origin: None,
+        };
+        PlacedClaim {
+            placed: Placed { spec, holders: Vec::new() },
+            constraint: Constraint::default(),
+        }
+    }
+
     pub(super) fn current_marker(&self, namespace: &str) -> Option<Marker> {
         let current = read_namespace(self.records(), namespace).ok()?;
         let (revision, root) = (current.revision(), current.root()?.clone());
@@ -103,13 +111,15 @@ impl ClusterState {
 
     fn has_replica(&self, root: &Cid) -> bool {
         let is_present = |node| self.members.get(&node).is_some_and(Member::is_present);
-        self.pins.get(root).is_some_and(|pin| pin.read().pinned_on().any(is_present))
+        let pin = self.pins.get(root).map(SharedPin::read);
+        pin.is_some_and(|pin| pin.pinned_on().any(is_present) && self.is_backed(&pin))
     }
 
     /// Whether a root has a complete replica or a remote copy.
     fn is_back(&self, root: &Cid) -> bool {
+        let pin = self.pins.get(root).map(SharedPin::read);
         self.has_intact_copy(root)
-            || self.pins.get(root).is_some_and(|pin| pin.read().pinned_on().next().is_some())
+            || pin.is_some_and(|pin| pin.pinned_on().next().is_some() && self.is_backed(&pin))
     }
 
     /// The next step for each namespace of which a remote lacks the current root. A pending root is replaced only if
@@ -224,7 +234,7 @@ impl ClusterState {
         for marker in new.markers() {
             self.claim(
                 Owner::Files,
-                &unplaced(&marker.root, name.clone(), metadata.clone(), (1, 1)),
+                &self.unplaced(&marker.root, name.clone(), metadata.clone(), (1, 1)),
                 out,
             );
         }
@@ -272,7 +282,7 @@ impl ClusterState {
         let replicas = self.default_replicas(&Constraint::default());
         for ((revision, root), metadata) in roots {
             let name = format!("files of {node}, revision {revision}");
-            self.claim(Owner::Cluster, &unplaced(&root, name, metadata, replicas), out);
+            self.claim(Owner::Cluster, &self.unplaced(&root, name, metadata, replicas), out);
         }
         self.remove_namespace(Owner::Node(node), out)
     }
@@ -348,14 +358,14 @@ impl ClusterState {
             (files::root_claim_of(namespace), self.default_replicas(&Constraint::default()));
         self.claim(
             Owner::Files,
-            &unplaced(root, name.clone(), metadata_of(namespace), replicas),
+            &self.unplaced(root, name.clone(), metadata_of(namespace), replicas),
             out,
         );
         if let Some(newer) = old.root().filter(|it| *it != root && old.revision() >= *revision) {
             // A former worker may still return with it.
             self.claim(
                 self.recovering_owner(namespace),
-                &unplaced(newer, RECOVERED.to_owned(), BTreeMap::new(), replicas),
+                &self.unplaced(newer, RECOVERED.to_owned(), BTreeMap::new(), replicas),
                 out,
             );
         }

@@ -1,6 +1,6 @@
 //! Remotes in the state: their catalogs follow the pins, and archived claims follow the catalogs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use super::ClusterState;
@@ -12,7 +12,6 @@ use crate::command::{PlacedClaim, Refusal};
 use crate::constraint::Constraint;
 use crate::following::row::naming_remote;
 use crate::id::{Cid, NodeId};
-use crate::layout::is_split;
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
@@ -54,7 +53,7 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
         has_replica: pin.pinned_on().next().is_some(),
         is_replicated: *replicas_max > 0
             && live >= usize::from(*replicas_min)
-            && (!is_split(metadata) || state.has_readable_layout(&pin.spec.cid, &BTreeSet::new())),
+            && state.is_backed(pin),
         awaits_check: (*replicas_max == 0 && state.has_stored(pin)) || has_claim(is_archiving),
         is_files: has_claim(|it| it.owner == Owner::Files && it.remotes().next().is_some()),
     }

@@ -97,6 +97,7 @@ impl ClusterState {
         for (prefix, feature, what) in [
             ("alerts.", Feature::Alerts, "alerts"),
             ("erasure.", Feature::Layouts, "erasure coding"),
+            ("files.", Feature::Layouts, "spread files"),
         ] {
             if let config::Edit::Set { values, .. } = edit
                 && values.keys().any(|key| key.info().name.starts_with(prefix))

@@ -1,12 +1,17 @@
-//! An add whose blocks go straight into parts, so that it may be larger than this node.
+//! An import whose blocks go straight into parts, so that it may be larger than this node.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::stream;
-use ipfs_kit_actors::api::{AddOptions, Failure};
+use futures_util::{Stream, TryStreamExt, stream};
+use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::ipfs::{Import, Imported};
+use ipfs_kit_content::cid::Block;
+use ipfs_kit_content::private;
+use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::layout::{self, LAYOUT_KEY, LayoutId};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::{self, LAYOUT_KEY, LayoutId, Scheme};
 use ipfs_kit_core::ops::{
     self, LayoutBeginRequest, LayoutPlan, LayoutStep, LayoutStepRequest, ReplicaSize,
 };
@@ -26,32 +31,60 @@ fn ttl_ms(ctx: &Context) -> u64 {
     ctx.gc_grace_ms.clamp(TTL_MS.0, TTL_MS.1)
 }
 
-/// Begins the layout of an add that asks for one, or is larger than this node. A leecher is not trusted to build it, and
+pub fn random_id(ctx: &Context) -> LayoutId {
+    let mut random = [0; 8];
+    ctx.entropy.fill(&mut random);
+    LayoutId::random(random)
+}
+
+/// Begins an import for a pinned DAG.
+pub async fn begin_import(ctx: &Context, scheme: Scheme) -> Result<LayoutPlan, Failure> {
+    let Scheme { code, replicas: (min, max), constraint } = scheme;
+    let (id, ttl_ms, replicas_min, replicas_max) =
+        (random_id(ctx), ttl_ms(ctx), Some(min), Some(max));
+    let request = LayoutBeginRequest {
+        id,
+        code,
+        replicas_min,
+        replicas_max,
+        constraint,
+        ttl_ms,
+        size_bytes: None,
+    };
+    ctx.ask::<ops::LayoutBegin>(request).await
+}
+
+/// What the claim on imported content will ask for.
+#[derive(Clone, Copy)]
+pub(crate) struct LayoutWish<'a> {
+    pub(crate) replicas: (Option<u16>, Option<u16>),
+    pub(crate) size_bytes: Option<u64>,
+    pub(crate) metadata: &'a BTreeMap<String, String>,
+    pub(crate) constraint: &'a Constraint,
+}
+
+/// Begins the layout of an import that asks for one, or is larger than this node. A leecher is not trusted to build it, and
 /// stores the content until a worker has.
 pub(crate) async fn begin_layout(
     ctx: &Context,
-    options: &AddOptions,
+    wish: LayoutWish<'_>,
 ) -> Result<Option<LayoutPlan>, Failure> {
-    let AddOptions { replicas_min, replicas_max, size_bytes, ref metadata, .. } = *options;
+    let LayoutWish { replicas: (replicas_min, replicas_max), size_bytes, metadata, constraint } =
+        wish;
     let is_too_large = |bytes: &u64| {
         !metadata.contains_key(LAYOUT_KEY)
             && ctx.blocks.stat().is_ok_and(|it| it.max_bytes.is_some_and(|max| *bytes > max))
     };
     let (asked, size_bytes) =
         (metadata.get(LAYOUT_KEY).and_then(|it| it.parse().ok()), size_bytes.filter(is_too_large));
-    let is_kept = replicas_max.or(replicas_min) != Some(0)
-        && !options.only_hash
-        && options.pin != Some(false);
+    let is_kept = replicas_max.or(replicas_min) != Some(0);
     let code = asked.or(size_bytes.map(|_| layout::Code::NONE));
     let Some(code) =
         code.filter(|_| is_kept && ctx.standalone.is_none() && ctx.is_trusted(ctx.local_caller()))
     else {
         return Ok(None);
     };
-    let mut random = [0; 8];
-    ctx.entropy.fill(&mut random);
-    let (id, constraint, ttl_ms) =
-        (LayoutId::random(random), options.constraint.clone(), ttl_ms(ctx));
+    let (id, constraint, ttl_ms) = (random_id(ctx), constraint.clone(), ttl_ms(ctx));
     let size_bytes = size_bytes.filter(|_| asked.is_none());
     let request =
         LayoutBeginRequest { id, code, replicas_min, replicas_max, constraint, ttl_ms, size_bytes };
@@ -86,6 +119,45 @@ pub(crate) async fn import_into_parts(
         writer.complete(imported.root.clone(), written, size).await?;
         writer.step(LayoutStep::Renew(ttl_ms)).await.map(|_| imported)
     };
+    let build = async {
+        tokio::select! {
+            biased;
+            imported = build => imported,
+            () = events.closed() => Err(failure(Code::Cancelled, "the caller stopped waiting for the parts".into())),
+        }
+    };
+    while_importing(writer, build).await
+}
+
+/// The same for the blocks of a DAG. They may have any audience.
+pub(crate) async fn copy_into_parts(
+    ctx: &Context,
+    root: &Cid,
+    batches: impl Stream<Item = Result<Vec<Block>, Failure>> + Send,
+    plan: &LayoutPlan,
+    caller: Caller,
+) -> Result<(), Failure> {
+    let audience = root.audience();
+    let writer = Writer { ctx, plan, audience, max_bytes: max_bytes(ctx, caller) };
+    let batches = batches.map_ok(move |mut batch| {
+        batch.iter_mut().for_each(|it| it.cid = private::key(audience, &it.cid));
+        batch
+    });
+    let build = async {
+        let written = writer.write(batches).await?;
+        let size = ReplicaSize::of_blocks(written.block_bytes);
+        writer.complete(root.clone(), written, size).await?;
+        writer.step(LayoutStep::Renew(ttl_ms(ctx))).await.map(drop)
+    };
+    while_importing(writer, build).await
+}
+
+/// Renews an import until `build` ends.
+pub async fn while_importing<T>(
+    writer: Writer<'_>,
+    build: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let ttl_ms = ttl_ms(writer.ctx);
     let renew = async {
         loop {
             tokio::time::sleep(Duration::from_millis(ttl_ms / 6)).await;
@@ -94,16 +166,15 @@ pub(crate) async fn import_into_parts(
             }
         }
     };
-    let imported = tokio::select! {
+    let built = tokio::select! {
         biased;
-        imported = build => imported,
+        built = build => built,
         error = renew => Err(error),
-        () = events.closed() => Err(failure(Code::Cancelled, "the caller stopped waiting for the parts".into())),
     };
-    if let Err(error) = &imported {
-        give_up(ctx, plan.id, error).await;
+    if let Err(error) = &built {
+        give_up(writer.ctx, writer.plan.id, error).await;
     }
-    imported
+    built
 }
 
 /// Frees the parts of an import if repeating it would fail again.

@@ -40,10 +40,14 @@ fn read(blocks: &BlockStore, list: &Cid) -> Result<Option<LayoutManifest>, Strin
     }
     let bytes =
         part.entries().iter().map(|it| block(it.cid)).collect::<Result<Vec<_>, _>>()?.concat();
-    let mut manifest: LayoutManifest =
-        codec::open(Kind::Record, &bytes, bytes.len()).map_err(|error| error.to_string())?;
+    let mut manifest = open_manifest(&bytes)?;
     manifest.groups.push(vec![list_of(&part).map_err(|error| with_causes(&error))?]);
     Ok(Some(manifest))
+}
+
+/// Decodes the concatenated blocks of a manifest.
+pub fn open_manifest(bytes: &[u8]) -> Result<LayoutManifest, String> {
+    codec::open(Kind::Record, bytes, MANIFEST_BYTES_MAX as usize).map_err(|error| error.to_string())
 }
 
 /// What a part of this node says if it is a manifest, with that part as the last group.
@@ -111,14 +115,16 @@ impl Handles<ops::LayoutRecover, Caller> for Context {
         }
 
         let LayoutManifest { root, size, part_bytes_max, .. } = manifest;
+        let last = manifest.groups.last().and_then(|it| it.first()).map(|it| it.0.clone());
         let unplaced = |(list, size_bytes)| PlacedPart { list, size_bytes, holders: Vec::new() };
         let add = |parts: Vec<_>| {
             let parts = parts.into_iter().map(unplaced).collect();
             submit(LayoutOp::Add(id, NewGroup { origin: caller.member, part_bytes_max, parts }))
         };
         try_join_all(manifest.groups.into_iter().map(add)).await?;
-        if let Some(groups) = groups {
-            submit(LayoutOp::Recover(id, LayoutContent { root, size, groups })).await?;
+        if let Some((groups, manifest)) = groups.zip(last) {
+            let content = LayoutContent { root, size, groups, manifest, base: None };
+            submit(LayoutOp::Recover(id, content)).await?;
         }
         Ok(Nothing {})
     }

@@ -13,17 +13,16 @@ use ipfs_kit_actors::content::store::Reclaim;
 use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::{Block, Codec};
-use ipfs_kit_content::links::links;
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Audience, Cid};
-use ipfs_kit_core::layout::Scheme;
+use ipfs_kit_core::layout::{LayoutId, Scheme};
 use ipfs_kit_core::ops::{
     self, LayoutContent, LayoutManifest, LayoutPlan, LayoutStep, LayoutStepRequest, LayoutStepped,
     PinInfo, ReplicaSize,
 };
-use ipfs_kit_parts::{FIRST_PART_BYTES, Output, Part, Splitter};
+use ipfs_kit_parts::{FIRST_PART_BYTES, Output, Part, Splitter, is_leaf};
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -35,6 +34,7 @@ use crate::{Context, failure};
 
 /// Groups that wait for their holders while the next one is filled.
 const GROUPS_AT_ONCE: usize = 2;
+const KEPT_AT_ONCE: usize = 16;
 /// After this long a group is placed again, which fails if no member is left for one of its parts.
 const PLACE_EVERY: Duration = Duration::from_secs(30);
 /// How long a part is offered again after every holder has failed. They may be collecting garbage.
@@ -79,8 +79,7 @@ impl Cutter {
         };
         for block in batch {
             let outputs = self.splitter.as_mut().map_or(Ok(Vec::new()), |it| it.push(&block))?;
-            let handle =
-                if links(&block.cid, &block.data)?.is_empty() { &self.leaves } else { &self.nodes };
+            let handle = if is_leaf(&block)? { &self.leaves } else { &self.nodes };
             self.queue.push_back(Queued::Put(handle.clone(), checked_block(block.cid, block.data)));
             self.take(outputs)?;
         }
@@ -173,6 +172,10 @@ pub struct Written {
     cutter: Cutter,
     /// Without parity.
     pub block_bytes: u64,
+    /// What [`Writer::keep`] has claimed.
+    pub kept: Vec<(Cid, u64)>,
+    /// The layout that has the other blocks, with the manifest of the groups that they are in.
+    pub base: Option<(LayoutId, LayoutManifest)>,
 }
 
 impl Writer<'_> {
@@ -212,7 +215,15 @@ impl Writer<'_> {
             Box::pin(groups.try_buffer_unordered(GROUPS_AT_ONCE).try_collect());
         replicated.await?;
         let cutter = last.ok_or_else(stopping)?;
-        Ok(Written { block_bytes: cutter.block_bytes, cutter })
+        Ok(Written { block_bytes: cutter.block_bytes, cutter, kept: Vec::new(), base: None })
+    }
+
+    /// Claims parts that have their replicas already.
+    pub async fn keep(self, parts: Vec<(Cid, u64)>) -> Result<(), Failure> {
+        let add = move |part| self.step(LayoutStep::Add(self.plan.part_bytes_max, vec![part]));
+        let added = stream::iter(parts).map(add).buffer_unordered(KEPT_AT_ONCE);
+        let added: BoxFuture<'_, Result<(), Failure>> = Box::pin(added.map_ok(drop).try_collect());
+        added.await
     }
 
     async fn advance(
@@ -330,22 +341,29 @@ impl Writer<'_> {
     pub async fn complete(
         self,
         root: Cid,
-        Written { mut cutter, .. }: Written,
+        Written { mut cutter, kept, base, .. }: Written,
         size: ReplicaSize,
     ) -> Result<(), Failure> {
         let LayoutPlan {
             scheme: Scheme { code, replicas: (_, replicas), .. }, part_bytes_max, ..
         } = *self.plan;
-        let groups = Vec::from_iter(std::mem::take(&mut cutter.groups).into_values());
-        let step = LayoutStep::Complete(LayoutContent {
-            root: root.clone(),
-            size,
-            groups: groups.len() as u64 + 1,
-        });
-        let manifest = LayoutManifest { root, size, code, replicas, part_bytes_max, groups };
-        for group in self.advance(cutter, move |it| it.append(&manifest)).await?.ready {
-            self.replicate(group).await?;
-        }
+        let (mut groups, (base, of_base)) = (std::mem::take(&mut cutter.groups), base.unzip());
+        groups.extend(kept.into_iter().map(|part| (part.0.clone(), vec![part])));
+        let own = groups.len() as u64 + 1;
+        groups.extend(
+            of_base
+                .into_iter()
+                .flat_map(|it| it.groups)
+                .filter_map(|it| Some((it.first()?.0.clone(), it))),
+        );
+        let groups = groups.into_values().collect();
+        let manifest =
+            LayoutManifest { root: root.clone(), size, code, replicas, part_bytes_max, groups };
+        let last = self.advance(cutter, move |it| it.append(&manifest)).await?.ready.pop_front();
+        let last = last.ok_or_else(stopping)?;
+        let manifest = last.parts[0].0.clone();
+        self.replicate(last).await?;
+        let step = LayoutStep::Complete(LayoutContent { root, size, groups: own, manifest, base });
         let (mut least, mut since) = (u64::MAX, Instant::now());
         loop {
             match self.step(step.clone()).await?.lacking {

@@ -1,58 +1,18 @@
 //! Private pins. To the state, the private and the public pin of a CID are two pins with different roots.
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::leases::Flight;
 use ipfs_kit_core::claim::options::Predecessor;
 use ipfs_kit_core::claim::{Claim, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Audience, Cid};
-use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 
-use crate::private::{check_claimable, copy, is_stored, locate, own_audience, register, writing};
+use crate::private::{check_claimable, locate, own_audience, register};
 use crate::{Caller, Context, Privacy, failure};
 
-/// On the caller's node: gives a request the root that its privacy asks for. Content whose privacy changes is copied
-/// to this node, and kept until the flight ends.
-pub async fn choose_root(
-    ctx: &Context,
-    pin: &mut PinAddRequest,
-    caller: Caller,
-) -> Result<Option<Flight>, Failure> {
-    let is_announced = pin.metadata.get(PUBLIC_KEY).is_some_and(|it| it == "true");
-    let wanted = pin.private.or(is_announced.then_some(false));
-    let audience = writing(ctx, caller, wanted).await?.audience();
-    pin.cid = pin.cid.for_audience(audience.or(pin.cid.audience()));
-    let own = audience_in_use(ctx, caller);
-    let source = match pin.private {
-        Some(false) => {
-            // Older masters do not know the field, and have no private pins.
-            pin.private = ctx.level().has(Feature::Private).then_some(false);
-            // First, because a public root need not have the rest of its DAG.
-            let private = pin.cid.for_audience(own);
-            let found = match is_stored(ctx, &private, caller).await {
-                true => private,
-                false => locate(ctx, &pin.cid, caller).await?,
-            };
-            pin.cid = found.public();
-            Some(found).filter(Cid::is_private)
-        }
-        // No lease would keep unpinned public blocks until the holders have copied them.
-        Some(true) => Some(pin.cid.clone())
-            .filter(|it| ctx.blocks.has(it.public().to_cid()) && !ctx.blocks.has(it.to_cid())),
-        None => {
-            pin.cid = own_form(ctx, &pin.cid, caller).await;
-            None
-        }
-    };
-    let Some(source) = source else { return Ok(None) };
-    pin.origin = Some(ctx.cluster.node);
-    copy(ctx, &source, pin.cid.audience(), pin.direct, caller).await.map(Some)
-}
-
-fn audience_in_use(ctx: &Context, caller: Caller) -> Option<Audience> {
+pub(super) fn audience_in_use(ctx: &Context, caller: Caller) -> Option<Audience> {
     let own = (!ctx.privacy(|privacy| privacy.is_unused())).then(|| own_audience(ctx, caller));
     own.flatten().filter(|own| ctx.privacy(|privacy| privacy.has(*own)))
 }

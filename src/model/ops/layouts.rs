@@ -62,6 +62,11 @@ pub struct LayoutContent {
     pub size: ReplicaSize,
     /// The distinct groups that the builder has added.
     pub groups: u64,
+    /// The list of its manifest, which is one of them.
+    pub manifest: Cid,
+    /// The layout that has the other blocks, and takes these groups over.
+    #[serde(default)]
+    pub base: Option<LayoutId>,
 }
 
 /// The content of a layout's last part, from which the layout is recovered if the masters have lost it.
@@ -133,6 +138,30 @@ pub struct LayoutBuildRequest {
     /// The largest quota of those who want it.
     #[serde(default)]
     pub max_bytes: Option<u64>,
+    /// With this, the builder makes an import of its own that keeps existing parts.
+    #[serde(default)]
+    pub reuse: Option<LayoutReuse>,
+}
+
+/// Which existing parts a build keeps, instead of storing their blocks again.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutReuse {
+    /// Keeps all of its parts.
+    pub base: Option<LayoutBase>,
+    /// How much of any other part the DAG must need.
+    pub needed_percent: u8,
+    /// Whether small parts are merged.
+    pub merges: bool,
+    /// Whether to walk what the DAG shares with the base too, for its exact size.
+    pub measures: bool,
+}
+
+/// An earlier version of a DAG.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LayoutBase {
+    pub id: LayoutId,
+    pub root: Cid,
+    pub manifest: PartHolders,
 }
 
 /// How far a build is.
@@ -154,6 +183,9 @@ pub struct PartLocateRequest {
     /// Whether to wait for lists that the master is still reading, if the first block is in no other.
     #[serde(default)]
     pub waits: bool,
+    /// Whether to wait for all those lists, and to name the groups that another layout may keep too.
+    #[serde(default)]
+    pub for_reuse: bool,
 }
 
 /// Where blocks are.
@@ -163,6 +195,18 @@ pub struct PartLocations {
     pub groups: Vec<Vec<PartHolders>>,
     /// In the order of the request, each with its best place first.
     pub blocks: Vec<Vec<PartPlace>>,
+    /// On request, one for each of `groups`.
+    #[serde(default)]
+    pub reusable: Vec<Option<ReusablePart>>,
+}
+
+/// A readable part that is a group by itself, and may be on any member.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ReusablePart {
+    /// With its list.
+    pub size_bytes: u64,
+    /// Whether none of its blocks has links as dag-pb.
+    pub has_only_leaves: bool,
 }
 
 /// A part, and the members that are up and may have its blocks, the best first.

@@ -44,3 +44,15 @@ pub struct PinSizeList {
     /// In the order of the request; `None` where a block is missing.
     pub items: Vec<Option<ReplicaSize>>,
 }
+
+impl ReplicaSize {
+    /// For a DAG of which nothing else is known.
+    pub fn of_blocks(block_bytes: u64) -> Self {
+        Self {
+            block_bytes,
+            content_bytes_min: 0,
+            content_bytes_max: u64::MAX,
+            kind: ContentKind::Unknown,
+        }
+    }
+}

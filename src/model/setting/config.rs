@@ -81,6 +81,8 @@ pub enum Key {
     ErasureAfter,
     /// What counts as large.
     ErasureSize,
+    /// The size above which mutable files are spread.
+    FilesSpread,
 }
 
 /// What is known of a value.
@@ -145,6 +147,7 @@ pub static KEYS: &[KeyInfo] = &[
     erasure::CODE,
     erasure::AFTER,
     erasure::SIZE_MIN,
+    erasure::SPREAD_FILES,
     KeyInfo {
         key: Key::MastersWanted,
         name: "masters.wanted",

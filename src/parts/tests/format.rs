@@ -78,10 +78,10 @@ fn golden_layouts() {
     assert_eq!(
         roots,
         [
-            "bafyreic2sfwfqglysuvufohrnchbg2rixperm3uem2dvzt3dsxrlt6ajta",
-            "bafyreibefqjo66lsidlvaxqkgwydlkyln6rfxci4c2iyjje3xvcxm62mni",
-            "bafyreicdzfkursrye72g7b2kexbb2aqabvjgym5tywktl7pldfmu7rpy6u",
-            "bafyreiers7n3xpyuz55k4niacearoj7iczxy62va6d3irskhx7xwx2somi"
+            "bafyreia6omnvy7audzni2px4sa2k4pf4smxjq2mmslf35a4wrzsah44iqe",
+            "bafyreigdyfbmc6paucwivliwksuvuodxuuxjpakjivkazrddztfwninmqu",
+            "bafyreif6hngex3pnatqrxvhkojxrijqwkutwuvzjfb4t2cf7ftcj2dm2mi",
+            "bafyreiewnnpxbcsnyayuqghqm2mkd3d4crgl2iljdkxws5eyrga4mdtyz4"
         ]
     );
 }

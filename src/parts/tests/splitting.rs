@@ -142,3 +142,16 @@ fn repeated_and_inline_blocks_are_not_listed_and_invalid_ones_are_refused() {
     assert!(matches!(push(named(0x55, md5, b"")), Err(Error::Block(_))));
     assert!(matches!(push(named(0x70, hash, b"no node")), Err(Error::Links(_))));
 }
+
+#[test]
+fn a_node_that_comes_as_a_raw_block_is_no_leaf() {
+    let leaf = blocks(11, [10]).remove(0);
+    let node = Block::raw([&[0x12, 38, 0x0a, 36][..], &leaf.cid.to_bytes()].concat().into());
+    let split = Split::of(Code::NONE, 1000, &[node.clone(), leaf.clone()]);
+    let is_in_leaves = |block: &Block| {
+        let mut groups = split.leaves.iter().chain(&split.nodes);
+        let group = groups.find(|it| it.find(&block.cid).count() > 0).unwrap();
+        Part::read(&group.parts()[0].list().unwrap()).unwrap().has_only_leaves()
+    };
+    assert!(is_in_leaves(&leaf) && !is_in_leaves(&node));
+}

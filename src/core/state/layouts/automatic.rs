@@ -21,7 +21,8 @@ impl ClusterState {
     pub fn may_convert(&self, root: &Cid, code: Code) -> bool {
         let is_fit = |claim: &Claim| match is_undecided(claim) {
             true => {
-                !matches!(claim.owner, Owner::Files | Owner::Index | Owner::Parts)
+                !matches!(claim.owner, Owner::Index | Owner::Parts)
+                    && (claim.owner != Owner::Files || !code.is_erasure())
                     && code.can_replace(claim.replicas_max)
             }
             false => !claim.wants_whole(),
@@ -34,9 +35,15 @@ impl ClusterState {
     }
 
     pub(super) fn convert(&mut self, root: &Cid, code: Code, out: &mut Vec<Change>) {
+        let of_files = self.claims(root).into_iter().filter(|it| it.owner == Owner::Files);
+        let shared = of_files.map(|it| (it.replicas_min, it.replicas_max)).max();
         self.edit_claims(root, out, |claim| {
             if is_undecided(claim) {
                 claim.metadata.insert(AUTO_KEY.to_owned(), code.to_string());
+            }
+            // Those for remotes have one replica, and would get a layout of their own.
+            if let Some(replicas) = shared.filter(|_| claim.owner == Owner::Files) {
+                (claim.replicas_min, claim.replicas_max) = replicas;
             }
         });
     }

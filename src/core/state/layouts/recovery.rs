@@ -26,13 +26,12 @@ impl ClusterState {
                 claim.owner == Owner::Parts && part_index(&claim.metadata) >= Some(since);
             let layout =
                 self.layouts.get(LayoutId::of_claim(&claim.name).filter(|_| is_recent)?)?;
-            let root =
-                self.pins.get(layout.root.as_ref().filter(|_| layout.until_ms.is_none())?)?;
+            let mut pins = layout.pinned_roots().filter_map(|root| self.pins.get(root)).peekable();
+            pins.peek()?;
             // Only the holders of a root know whether it was extended after the backup.
-            Some(
-                layout.is_complete()
-                    && (root.read().spec.expires_ms.is_none() || !self.awaits_workers()),
-            )
+            let lasts =
+                pins.any(|it| it.read().spec.expires_ms.is_none()) || !self.awaits_workers();
+            Some(layout.is_complete() && lasts)
         };
         match self.claims(list).into_iter().filter_map(lasts).max() {
             None => OfferedPart::Unclaimed,

@@ -79,7 +79,7 @@ impl ClusterState {
         out: &mut Vec<Change>,
     ) -> Result<(), Refusal> {
         let Releasable { splits, superseded, .. } = self.judge_layout_release(root, check)?;
-        superseded.into_iter().for_each(|id| self.end_layout(id));
+        superseded.into_iter().for_each(|id| self.detach_root(id, root, out));
         if let Some(mut pin) = self.pins.get(root).map(SharedPin::read) {
             if splits {
                 layout::set_split(&mut pin.spec.metadata, true);

@@ -62,7 +62,10 @@ fn completion(id: LayoutId) -> LayoutOp {
         content_bytes_max: 20,
         kind: ContentKind::File,
     };
-    LayoutOp::Complete(id, LayoutContent { root: root(), size, groups: 1 })
+    LayoutOp::Complete(
+        id,
+        LayoutContent { root: root(), size, groups: 1, manifest: cid(11), base: None },
+    )
 }
 
 fn check(world: &World) -> Check {

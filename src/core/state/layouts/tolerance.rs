@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::{Cid, NodeId};
-use crate::layout::{Layout, LayoutId};
+use crate::layout::{Layout, LayoutId, is_split};
 use crate::member::Domain;
-use crate::pin::SharedPin;
+use crate::pin::{Pin, SharedPin};
 use crate::state::ClusterState;
 
 impl ClusterState {
@@ -99,6 +99,20 @@ impl ClusterState {
             && self.layouts.of(root).any(|(id, it)| {
                 it.is_complete() && (self.is_intact(id, away) || self.tolerance(it, away).is_some())
             })
+    }
+
+    /// Whether a root's replicas stand for its content: they are whole, or a layout can be read.
+    pub fn is_backed(&self, pin: &Pin) -> bool {
+        !is_split(&pin.spec.metadata) || self.has_readable_layout(&pin.spec.cid, &BTreeSet::new())
+    }
+
+    /// The parts that no member has, not even one that is down.
+    pub fn lost_parts(&self, layout: &Layout) -> u64 {
+        let is_held = |pin: Pin| pin.pinned_on().any(|node| self.members.contains_key(&node));
+        layout
+            .parts()
+            .filter(|part| !self.pins.get(part).is_some_and(|it| is_held(it.read())))
+            .count() as u64
     }
 
     /// The parts that are below their minimum of replicas.

@@ -1,4 +1,4 @@
-//! The policy that converts large pins to an erasure code.
+//! The policies that convert large pins to an erasure code, and spread mutable files.
 
 use super::{Key, KeyInfo};
 use crate::setting::value::{DAY_MS, Form, MIB, SECOND_MS};
@@ -28,4 +28,13 @@ pub(super) const SIZE_MIN: KeyInfo = KeyInfo {
     may_be_none: false,
     default: Some(1024 * MIB),
     help: "Minimum size of a pin that gets erasure.code.",
+};
+
+pub(super) const SPREAD_FILES: KeyInfo = KeyInfo {
+    key: Key::FilesSpread,
+    name: "files.spread_above",
+    form: Form::Size,
+    may_be_none: true,
+    default: None,
+    help: "Size above which a namespace of mutable files is spread. none: only when it outgrows its workers.",
 };

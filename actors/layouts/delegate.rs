@@ -1,0 +1,126 @@
+//! On the leader: has a member build a layout, and waits for it.
+
+use std::cmp::Reverse;
+
+use ipfs_kit_actors::pins::free_space;
+use ipfs_kit_core::accounts::Accounts;
+use ipfs_kit_core::claim::{Claim, Owner};
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::{self, LayoutId, LayoutOp, Scheme};
+use ipfs_kit_core::member::{Liveness, Role};
+use ipfs_kit_core::ops::{self, LayoutBuildRequest, LayoutBuilt, LayoutReuse};
+use ipfs_kit_core::pin::{Pin, SharedPin, network};
+use ipfs_kit_core::replicas::groups::check_scheme;
+use ipfs_kit_core::rights;
+use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_handlers::Context;
+use ipfs_kit_handlers::layouts::plan_for;
+use ipfs_kit_handlers::reach::ask_member;
+
+use crate::builder::ANSWER_AFTER;
+
+/// How much of an existing part a DAG must need to keep it.
+pub(crate) const NEEDED_PERCENT: u8 = 75;
+
+/// Why an attempt has ended.
+#[derive(Debug)]
+pub(crate) enum Stopped {
+    Failed(String),
+    /// For lack of space or quota.
+    Full(String),
+}
+
+pub(crate) async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), Stopped> {
+    ctx.submit_to_see(op.into(), ctx.leader_caller())
+        .await
+        .map_err(|error| Stopped::Failed(error.message))
+}
+
+/// Members that have the content come first, and then workers with much free space. Each failure tries the next one.
+fn choose_builder(
+    ctx: &Context,
+    state: &ClusterState,
+    pin: Option<&Pin>,
+    failures: u32,
+) -> Option<NodeId> {
+    let (away, usage) = (ctx.away(), free_space::usage(&ctx.cluster.heard));
+    let is_whole = |node| {
+        pin.is_some_and(|pin| {
+            !layout::is_split(&pin.spec.metadata) && pin.pinned_on().any(|it| it == node)
+        })
+    };
+    let is_fit = |it: &&ipfs_kit_core::member::Member| {
+        rights::is_trusted(it.spec.role) && it.liveness == Liveness::Alive && !away.contains(&it.id)
+    };
+    let mut members = Vec::from_iter(state.members().values().filter(is_fit));
+    members.sort_by_key(|it| {
+        let free_bytes = usage.get(&it.id).map(|it| it.max_bytes.saturating_sub(it.used_bytes));
+        Reverse((
+            is_whole(it.id),
+            pin.is_some_and(|pin| pin.spec.origin == Some(it.id)),
+            it.spec.role == Role::Worker,
+            free_bytes,
+        ))
+    });
+    members.get(failures as usize % members.len().max(1)).map(|it| it.id)
+}
+
+/// `None` if one of the owners has none.
+fn largest_quota(state: &ClusterState, root: &Cid) -> Option<u64> {
+    let quota = |claim: Claim| match claim.owner {
+        Owner::User(user) => Accounts(state.records()).user(user)?.quota.bytes,
+        _ => None,
+    };
+    let wanting = state.claims(root).into_iter().filter(|it| it.scheme().is_some());
+    wanting.map(quota).try_fold(0, |largest, quota| Some(quota?.max(largest)))
+}
+
+/// Returns when the build is complete, or no longer wanted.
+pub(crate) async fn have_built(
+    ctx: &Context,
+    (id, scheme): (LayoutId, &Scheme),
+    root: &Cid,
+    reuse: Option<LayoutReuse>,
+    failures: u32,
+    is_wanted: impl Fn(&ClusterState) -> bool,
+) -> Result<(), Stopped> {
+    let state = &ctx.consensus().state;
+    let (builder, request) = state.read(|state| {
+        check_scheme(state, scheme).map_err(|it| Stopped::Failed(it.to_string()))?;
+        let pin = state.pins().get(root).map(SharedPin::read);
+        let builder = choose_builder(ctx, state, pin.as_ref(), failures);
+        let builder =
+            builder.ok_or_else(|| Stopped::Failed("no member can build it".to_owned()))?;
+        let request = LayoutBuildRequest {
+            plan: plan_for(ctx, state, id, scheme.clone(), builder),
+            root: root.clone(),
+            origins: pin.map(|it| network::origins(&it.spec.metadata)).unwrap_or_default(),
+            max_bytes: largest_quota(state, root),
+            reuse,
+        };
+        Ok((builder, request))
+    })?;
+    let is_wanted = || ctx.is_leader() && state.read(&is_wanted);
+    while is_wanted() {
+        let built = match builder == ctx.cluster.node {
+            true => {
+                ctx.ask::<ops::LayoutBuild>(request.clone()).await.map_err(|error| error.message)
+            }
+            false => {
+                ask_member::<ops::LayoutBuild>(&ctx.cluster, builder, &request, 5 * ANSWER_AFTER)
+                    .await
+            }
+        };
+        match built {
+            Err(reason) | Ok(LayoutBuilt::Failed(reason)) if is_wanted() => {
+                return Err(Stopped::Failed(format!("{builder}: {reason}")));
+            }
+            Ok(LayoutBuilt::Full(reason)) if is_wanted() => {
+                return Err(Stopped::Full(format!("{builder}: {reason}")));
+            }
+            Ok(LayoutBuilt::Complete) => break,
+            _ => {}
+        }
+    }
+    Ok(())
+}
