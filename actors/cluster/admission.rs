@@ -98,7 +98,7 @@ impl Admissions {
         };
         let known =
             self.outlook.view.read(|view| KnownCluster::of(self.cluster, view.members().values()));
-        SeedReply::Member { known, has_quorum: self.outlook.check_quorum().is_ok(), reason }
+        SeedReply::Member { known, has_quorum: self.outlook.has_seen_quorum(), reason }
     }
 
     /// A member reports its host when it first starts in a cluster.

@@ -66,6 +66,12 @@ impl Outlook {
         judge(&Facts { voters, unled_ms, interval_ms })
     }
 
+    /// Whether it has a quorum for a fact. A node that has just started only assumes one.
+    pub fn has_seen_quorum(&self) -> bool {
+        (self.consensus.leader().is_some() || self.session.read(Option::is_some))
+            && self.check_quorum().is_ok()
+    }
+
     /// Members that are not heard of now and do not count as lost yet: by the leader's word, and without one
     /// by this node's own connections.
     pub fn away(&self) -> BTreeSet<NodeId> {
