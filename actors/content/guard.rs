@@ -15,6 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
 use ipfs_kit_core::id;
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError};
 
 use crate::content::leases::Flight;
@@ -38,6 +39,8 @@ pub struct Guards {
 pub struct Guard {
     guards: Guards,
     root: Cid,
+    /// What the collector is given.
+    kept: Cid,
 }
 
 /// Every block below a root is here and durable, and stays so while this lives.
@@ -78,8 +81,18 @@ impl Guards {
     /// Guards a root.
     #[must_use]
     pub fn guard(&self, root: Cid) -> Guard {
-        *self.table().entry(root.into()).or_default() += 1;
-        Guard { guards: Self { blocks: self.blocks.watching(), ..self.clone() }, root }
+        self.guard_as(root, root)
+    }
+
+    /// Guards only the block of a root whose DAG other members hold.
+    #[must_use]
+    pub fn guard_block(&self, root: Cid) -> Guard {
+        self.guard_as(root, direct::scope(&root.into(), true))
+    }
+
+    fn guard_as(&self, root: Cid, kept: Cid) -> Guard {
+        *self.table().entry(kept.into()).or_default() += 1;
+        Guard { guards: Self { blocks: self.blocks.watching(), ..self.clone() }, root, kept }
     }
 
     /// The guarded roots, for the collector. To be read before anything that outlives guards: what was let
@@ -189,7 +202,7 @@ impl Guard {
     pub fn whole(self) -> Whole {
         let guard = Arc::new(self);
         guard.guards.proofs.write(|all| {
-            let proofs = all.entry(guard.root.into()).or_default();
+            let proofs = all.entry(guard.kept.into()).or_default();
             proofs.retain(|proof| proof.strong_count() > 0);
             proofs.push(Arc::downgrade(&guard));
         });
@@ -215,7 +228,7 @@ impl Whole {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        let root = id::Cid::from(&self.root);
+        let root = id::Cid::from(&self.kept);
         let mut roots = self.guards.table();
         if let Some(count) = roots.get_mut(&root) {
             *count -= 1;

@@ -11,6 +11,7 @@ use ipfs_kit_core::command::{FilesSwap, Op, PlacedClaim, PushedWrite};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY, Revision, STAGED_MS};
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::is_split;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Member};
 use ipfs_kit_core::ops::{
@@ -110,7 +111,9 @@ fn place_root(
 fn head_of(state: &ClusterState, owner: Owner) -> Result<FilesHead, Failure> {
     let namespace = state.namespace(owner).map_err(|refusal| refusal_failure(&refusal))?;
     let pin = namespace.root().and_then(|root| state.pins().get(root)).map(SharedPin::read);
-    let holders = pin.map_or_else(Vec::new, |pin| pin.pinned_on().collect());
+    let holders = pin
+        .filter(|it| !is_split(&it.spec.metadata))
+        .map_or_else(Vec::new, |pin| pin.pinned_on().collect());
     Ok(FilesHead { owner, namespace, holders })
 }
 

@@ -14,13 +14,14 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, FilesCommitRequest, FilesHead, FilesPushRequest, FilesStageRequest, PushedBlocks,
 };
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_handlers::pushes::may_push;
 use ipfs_kit_handlers::replica_wait::{Awaited, wait_for_true_copies};
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::sync::mpsc;
 
 use crate::edit::{Edit, files_caller};
-use crate::tree::{Snapshot, latest_files};
+use crate::tree::{Snapshot, guard_root, latest_files};
 
 /// How often the claim on a staged root is renewed.
 const RENEW_EVERY: Duration = Duration::from_millis(STAGED_MS / 3);
@@ -65,7 +66,9 @@ pub(crate) async fn build_root(
         Tree::stat_cid(root?, local)
     });
     let stat = flushed.await?.1?;
-    let root = ctx.guards.guard(workspace.key(&stat.cid)).written_through(&workspace.store).whole();
+    let root = guard_root(ctx, &snapshot.head, workspace.key(&stat.cid))
+        .written_through(&workspace.store)
+        .whole();
     let blocks = workspace.written.write(Option::take);
     Ok(Built { root, blocks, dag_size_bytes: stat.dag_size_bytes, results })
 }
@@ -129,6 +132,20 @@ pub(crate) async fn replicate_ahead(
 fn not_replicated(root: &Cid, error: Failure) -> Failure {
     if error.code != Code::Replication && error.code != Code::NotFound {
         return error;
+    }
+    if let Some((_, reason)) = error.message.split_once("its parts could not be made ") {
+        let lacks = |what| reason.contains(what);
+        let (code, hint) = match () {
+            () if lacks("than the quota") => {
+                (Code::Quota, "remove files, or ask for a larger quota")
+            }
+            () if lacks(ReplicaState::NO_SPACE) => {
+                (Code::Full, "add workers, or remove files, whose space is free within 10 minutes")
+            }
+            () => (Code::Unavailable, "`status` shows whether the workers are up"),
+        };
+        return failure(code, format!("the new root {root} could not be stored {reason}"))
+            .hint(format!("nothing was changed; {hint}"));
     }
     failure(Code::Unavailable, format!("the new root {root} could not be replicated"))
         .hint(format!("nothing was changed; `pin.status {root}` shows the holders' reasons"))

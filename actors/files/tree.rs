@@ -151,7 +151,7 @@ impl Workspace {
     }
 }
 
-/// A namespace at one revision. Garbage collection keeps what this node has of it.
+/// A namespace at one revision.
 pub(crate) struct Snapshot {
     pub(crate) head: FilesHead,
     pub(crate) root: Guard,
@@ -235,6 +235,15 @@ pub(crate) fn audience_of(
     is_private.then(|| writable(ctx, caller)).transpose()
 }
 
+/// Only a holder keeps what it has below the root. Otherwise a node that is always writing would never free its old
+/// writes. New blocks are kept by their workspace.
+pub(crate) fn guard_root(ctx: &Context, head: &FilesHead, root: Cid) -> Guard {
+    match ctx.standalone.is_some() || head.holders.contains(&ctx.cluster.node) {
+        true => ctx.guards.guard(root),
+        false => ctx.guards.guard_block(root),
+    }
+}
+
 pub(crate) async fn snapshot(
     ctx: &Context,
     head: FilesHead,
@@ -245,7 +254,7 @@ pub(crate) async fn snapshot(
     let workspace = workspace(ctx, head.holders.clone(), Tier::Remote, Access::within(audience));
     let committed = head.namespace.root().map(|root| root.to_cid());
     let root = match committed {
-        Some(root) => ctx.guards.guard(root),
+        Some(root) => guard_root(ctx, &head, root),
         None => {
             // Before the first write, no member stores the empty directory. A full one must still list it.
             let empty = Tree::empty(PARAMS).map_err(tree_failure)?;

@@ -93,7 +93,7 @@ async fn build(
         blocks_for(ctx, root, if audience.is_some() { Tier::Members } else { Tier::Remote });
     ctx.outside.dial(origins).await;
     if let Some(reuse) = reuse {
-        return Box::pin(build_with_reuse(service, blocks, root, &plan.scheme, reuse)).await;
+        return Box::pin(build_with_reuse(service, blocks, root, (plan, *max_bytes), reuse)).await;
     }
     let mut leaf_bytes = 0;
     let batches = dag_batches(blocks, root.to_cid())?.inspect_ok(|batch| {

@@ -3,12 +3,10 @@
 use std::cmp::Reverse;
 
 use ipfs_kit_actors::pins::free_space;
-use ipfs_kit_core::accounts::Accounts;
-use ipfs_kit_core::claim::{Claim, Owner};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::{self, LayoutId, LayoutOp, Scheme};
 use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::ops::{self, LayoutBuildRequest, LayoutBuilt, LayoutReuse};
+use ipfs_kit_core::ops::{self, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutReuse};
 use ipfs_kit_core::pin::{Pin, SharedPin, network};
 use ipfs_kit_core::replicas::groups::check_scheme;
 use ipfs_kit_core::rights;
@@ -65,14 +63,12 @@ fn choose_builder(
     members.get(failures as usize % members.len().max(1)).map(|it| it.id)
 }
 
-/// `None` if one of the owners has none.
-fn largest_quota(state: &ClusterState, root: &Cid) -> Option<u64> {
-    let quota = |claim: Claim| match claim.owner {
-        Owner::User(user) => Accounts(state.records()).user(user)?.quota.bytes,
-        _ => None,
-    };
-    let wanting = state.claims(root).into_iter().filter(|it| it.scheme().is_some());
-    wanting.map(quota).try_fold(0, |largest, quota| Some(quota?.max(largest)))
+/// What differs between builds.
+pub(crate) struct Method {
+    pub(crate) reuse: Option<LayoutReuse>,
+    /// The most that it may store.
+    pub(crate) max_bytes: Option<u64>,
+    pub(crate) is_removal: bool,
 }
 
 /// Returns when the build is complete, or no longer wanted.
@@ -80,7 +76,7 @@ pub(crate) async fn have_built(
     ctx: &Context,
     (id, scheme): (LayoutId, &Scheme),
     root: &Cid,
-    reuse: Option<LayoutReuse>,
+    how: Method,
     failures: u32,
     is_wanted: impl Fn(&ClusterState) -> bool,
 ) -> Result<(), Stopped> {
@@ -92,11 +88,14 @@ pub(crate) async fn have_built(
         let builder =
             builder.ok_or_else(|| Stopped::Failed("no member can build it".to_owned()))?;
         let request = LayoutBuildRequest {
-            plan: plan_for(ctx, state, id, scheme.clone(), builder),
+            plan: LayoutPlan {
+                is_removal: how.is_removal,
+                ..plan_for(ctx, state, id, scheme.clone(), builder)
+            },
             root: root.clone(),
             origins: pin.map(|it| network::origins(&it.spec.metadata)).unwrap_or_default(),
-            max_bytes: largest_quota(state, root),
-            reuse,
+            max_bytes: how.max_bytes,
+            reuse: how.reuse,
         };
         Ok((builder, request))
     })?;

@@ -6,12 +6,12 @@ use std::time::Duration;
 use futures_util::future::{join4, join5};
 use ipfs_kit_actors::service::{Runner, Service, backoff};
 use ipfs_kit_core::accounts::Accounts;
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::{Claim, Owner};
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{self, Layout, LayoutId, LayoutOp, Phase, Scheme};
 use ipfs_kit_core::ops::{LayoutBase, LayoutReuse};
-use ipfs_kit_core::pin::Pin;
+use ipfs_kit_core::pin::{Pin, ReplicaState};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
 use tokio::sync::{Notify, Semaphore};
@@ -20,9 +20,9 @@ use tokio::time::Instant;
 use crate::Layouts;
 use crate::builder::run_builds;
 use crate::check::check_release;
-use crate::delegate::{NEEDED_PERCENT, Stopped, commit, have_built};
+use crate::delegate::{Method, NEEDED_PERCENT, Stopped, commit, have_built};
 use crate::inputs::locate_inputs;
-use crate::locate::{holders_of, read_lists};
+use crate::locate::read_lists;
 use crate::memory::Retry;
 use crate::policy::{convert_settled_pins, spread_large_pins};
 use crate::upkeep::run_upkeep;
@@ -35,6 +35,8 @@ const QUEUED_MAX: usize = 256;
 const ATTEMPTS_NOTABLE: u32 = 3;
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// A staged root that nobody waits for expires soon.
+const COMMIT_RETRY_MAX: Duration = Duration::from_secs(4);
 /// Between two scans that changes of the layouts cause.
 const SCAN_PAUSE: Duration = Duration::from_millis(100);
 
@@ -145,25 +147,38 @@ fn due(service: &Layouts) -> Vec<String> {
     due
 }
 
+/// `None` if one of the owners has none.
+fn largest_quota(state: &ClusterState, root: &Cid) -> Option<u64> {
+    let quota = |claim: Claim| {
+        let user = match claim.owner {
+            Owner::User(user) => user,
+            Owner::Files => files::user_of(claim.metadata.get(files::NAMESPACE_KEY)?)?,
+            _ => return None,
+        };
+        Accounts(state.records()).user(user)?.quota.bytes
+    };
+    let wanting = state.claims(root).into_iter().filter(|it| it.scheme().is_some());
+    wanting.map(quota).try_fold(0, |largest, quota| Some(quota?.max(largest)))
+}
+
 /// `None` unless it is a root of mutable files.
-fn reuse_for(service: &Layouts, root: &Cid, scheme: &Scheme) -> Option<LayoutReuse> {
-    let (away, prepared) = (service.ctx.away(), service.prepared.read(Clone::clone));
-    service.ctx.consensus().state.read(|state| {
-        let key = state
-            .namespace_of(root)
-            .filter(|_| state.files_scheme(root).as_ref() == Some(scheme))?;
-        let base = state.base_for(root, scheme, &key, prepared.get(&key)).and_then(|(id, root)| {
-            let manifest = &state.layouts().get(id)?.version(&root)?.manifest;
-            Some(LayoutBase {
-                id,
-                manifest: holders_of(state, &away, std::slice::from_ref(manifest)).pop()?,
-                root,
-            })
-        });
-        let measures = files::user_of(&key)
-            .is_some_and(|it| Accounts(state.records()).measures_files(Owner::User(it)));
-        Some(LayoutReuse { base, needed_percent: NEEDED_PERCENT, merges: false, measures })
-    })
+fn reuse_for(
+    service: &Layouts,
+    state: &ClusterState,
+    root: &Cid,
+    scheme: &Scheme,
+) -> Option<LayoutReuse> {
+    let key =
+        state.namespace_of(root).filter(|_| state.files_scheme(root).as_ref() == Some(scheme))?;
+    let mut walks_all = files::user_of(&key)
+        .is_some_and(|it| Accounts(state.records()).measures_files(Owner::User(it)));
+    let prepared = service.prepared.read(|all| all.get(&key).cloned());
+    let base = state.base_for(root, scheme, &key, prepared.as_ref()).and_then(|(id, root)| {
+        let layout = state.layouts().get(id)?;
+        walks_all |= state.is_damaged((id, layout));
+        Some(LayoutBase { id, block_bytes: layout.version(&root)?.size.block_bytes, root })
+    });
+    Some(LayoutReuse { base, needed_percent: NEEDED_PERCENT, merges: false, walks_all })
 }
 
 async fn attempt(service: &Layouts, id: LayoutId) {
@@ -171,24 +186,25 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     let work = ctx.consensus().state.read(|state| {
         let layout = state.layouts().get(id)?;
         let (work, root) = next_work(state, (id, layout), &retries)?;
-        Some((work, (root.clone(), layout.scheme.clone())))
+        Some((work, (root.clone(), layout.scheme.clone()), is_commit(state, layout)))
     });
-    let Some((work, key)) = work.filter(|_| ctx.is_leader()) else { return };
+    let Some((work, key, is_commit)) = work.filter(|_| ctx.is_leader()) else { return };
     let ((root, scheme), retry) = (&key, retries.get(&key));
     let (failures, was_full) = retry.map_or((0, false), |it| (it.failures, it.was_full));
     let result = match work {
         Work::Build => {
             let is_wanted =
                 |state: &ClusterState| state.layout(id).is_ok_and(|it| !it.is_complete());
-            have_built(
-                ctx,
-                (id, scheme),
-                root,
-                reuse_for(service, root, scheme),
-                failures,
-                is_wanted,
-            )
-            .await
+            let how = ctx.consensus().state.read(|state| {
+                let (reuse, is_removal) =
+                    (reuse_for(service, state, root, scheme), state.is_removal(root));
+                Method {
+                    reuse,
+                    max_bytes: largest_quota(state, root).filter(|_| !is_removal),
+                    is_removal,
+                }
+            });
+            have_built(ctx, (id, scheme), root, how, failures, is_wanted).await
         }
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
         Work::Release => match check_release(ctx, root).await {
@@ -204,6 +220,12 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     // An attempt reads all the content up to the point where it fails, and one that does not fit fills the members.
     let is_full = matches!(stopped, Stopped::Full(_));
     let (failures, factor, op) = match stopped {
+        // A writer is waiting, and the builder has already tried for a while.
+        Stopped::Full(reason) if is_commit => (
+            ATTEMPTS_NOTABLE.max(failures + 1),
+            0,
+            LayoutOp::Fail(id, format!("{}{reason}", ReplicaState::NO_SPACE)),
+        ),
         Stopped::Full(reason) if was_full => (
             ATTEMPTS_NOTABLE.max(failures + 1),
             failures.min(10).pow(2),
@@ -214,6 +236,7 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         }
     };
     let pause = backoff(failures, RETRY_FIRST, RETRY_MAX).max(begun.elapsed() * factor);
+    let pause = if is_commit { pause.min(COMMIT_RETRY_MAX) } else { pause };
     service.retries.write(|all| {
         all.insert(
             key,

@@ -16,6 +16,7 @@ mod policy;
 mod read;
 mod reuse;
 mod shards;
+mod survey;
 mod upkeep;
 
 pub use crate::memory::Layouts;

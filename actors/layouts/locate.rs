@@ -1,6 +1,6 @@
 //! Finds blocks in parts, on a master. It reads the lists of each group once, as soon as the group is added.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -51,8 +51,7 @@ pub(crate) fn holders_of(
 
 /// Keeps the locator up to date. On other members than masters, the state has no layouts.
 pub(crate) async fn read_lists(service: &Layouts) {
-    let (consensus, mut failed, mut retry_at) =
-        (service.ctx.consensus(), Vec::new(), Instant::now());
+    let (consensus, mut failed) = (service.ctx.consensus(), VecDeque::<(u32, Instant)>::new());
     loop {
         let revision = consensus.state.read(|state| {
             service
@@ -63,23 +62,34 @@ pub(crate) async fn read_lists(service: &Layouts) {
         let next = service
             .locator
             .write(|it| Vec::from_iter(it.unread.drain(..it.unread.len().min(READ_AT_ONCE))));
+        let next = if next.is_empty() {
+            // Lists that were not available hold up no request, and only a few are tried between new ones.
+            service.located_at.write(|at| *at = Some(revision));
+            let due = failed
+                .iter()
+                .take(READ_AT_ONCE)
+                .take_while(|(_, at)| *at <= Instant::now())
+                .count();
+            Vec::from_iter(failed.drain(..due).map(|it| it.0))
+        } else {
+            next
+        };
         if !next.is_empty() {
             let read = join_all(next.iter().map(|group| read_one(service, *group))).await;
-            failed
-                .extend(next.into_iter().zip(read).filter(|(_, is_read)| !is_read).map(|it| it.0));
-            retry_at = Instant::now() + RETRY_EVERY;
+            let unread = next.into_iter().zip(read).filter(|(_, is_read)| !is_read);
+            failed.extend(unread.map(|it| (it.0, Instant::now() + RETRY_EVERY)));
             continue;
         }
-        service.located_at.write(|at| *at = Some(revision));
         if service.locator.write(Locator::purge) {
             tokio::task::yield_now().await;
             continue;
         }
         let changed = consensus
             .until(|| consensus.state.read(|it| it.layouts().revision() != revision).then_some(()));
+        let retry_at = failed.front().map(|it| it.1);
         tokio::select! {
             biased;
-            () = tokio::time::sleep_until(retry_at), if !failed.is_empty() => service.locator.write(|it| it.unread.extend(failed.drain(..))),
+            () = tokio::time::sleep_until(retry_at.unwrap_or_else(Instant::now)), if retry_at.is_some() => {}
             () = changed => {}
         }
     }

@@ -16,7 +16,7 @@ use ipfs_kit_handlers::layouts::import::random_id;
 use tokio::time::Instant;
 
 use crate::Layouts;
-use crate::delegate::{NEEDED_PERCENT, Stopped, commit, have_built};
+use crate::delegate::{Method, NEEDED_PERCENT, Stopped, commit, have_built};
 use crate::memory::Retry;
 
 const PAUSE: Duration = Duration::from_secs(2);
@@ -67,9 +67,11 @@ async fn prepare(
     let state = &ctx.consensus().state;
     // Without room to move blocks, it frees only the parts that are not needed at all.
     let needed_percent = if was_full { 0 } else { NEEDED_PERCENT };
-    let reuse = LayoutReuse { base: None, needed_percent, merges: !was_full, measures: true };
+    let reuse = LayoutReuse { base: None, needed_percent, merges: !was_full, walks_all: true };
+    let how =
+        Method { reuse: Some(reuse), max_bytes: None, is_removal: was_full && replaces.is_some() };
     let is_wanted = |state: &ClusterState| replaces.is_none_or(|id| state.layout(id).is_ok());
-    have_built(ctx, (random_id(ctx), scheme), root, Some(reuse), failures, is_wanted).await?;
+    have_built(ctx, (random_id(ctx), scheme), root, how, failures, is_wanted).await?;
 
     let Some(key) = namespace else { return Ok(()) };
     let (made, current) = state.read(|state| {

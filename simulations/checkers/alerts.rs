@@ -75,7 +75,7 @@ fn risk_of_layout(state: &ClusterState, layout: &Layout) -> Risk {
             count(part, ReplicaState::Pinned) + count(part, ReplicaState::Assigned) < min
         })
     };
-    let is_lost = layout.groups.iter().any(is_lost);
+    let is_lost = layout.content().any(is_lost);
     (is_lost, !is_lost && layout.groups.iter().any(is_short))
 }
 

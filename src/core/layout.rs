@@ -31,6 +31,8 @@ pub struct NewGroup {
     /// What the builder has cut the content by.
     pub part_bytes_max: u64,
     pub parts: Vec<PlacedPart>,
+    /// See [`REMOVAL_KEY`].
+    pub is_removal: bool,
 }
 
 /// The leader has had holders show the content that remains after a release.
@@ -163,6 +165,14 @@ impl Layout {
     /// The roots whose pins it belongs to. An import belongs to none.
     pub fn pinned_roots(&self) -> impl Iterator<Item = &Cid> {
         self.roots.keys().filter(|_| self.until_ms.is_none())
+    }
+
+    /// Its groups without the manifests.
+    pub fn content(&self) -> impl Iterator<Item = &Vec<Cid>> {
+        let manifests = BTreeSet::from_iter(self.roots.values().flatten().map(|it| &it.manifest));
+        self.groups
+            .iter()
+            .filter(move |group| !matches!(&group[..], [list] if manifests.contains(list)))
     }
 
     pub fn parts(&self) -> impl Iterator<Item = &Cid> {

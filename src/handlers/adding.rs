@@ -48,8 +48,13 @@ pub async fn add(
     let (import, flight) = prepare(ctx, source, &options, &events, caller).await?;
     let AddOptions { replicas_min, replicas_max, size_bytes, ref metadata, ref constraint, .. } =
         options;
-    let wish =
-        LayoutWish { replicas: (replicas_min, replicas_max), size_bytes, metadata, constraint };
+    let wish = LayoutWish {
+        replicas: (replicas_min, replicas_max),
+        size_bytes,
+        is_split: false,
+        metadata,
+        constraint,
+    };
     if !options.only_hash
         && options.pin != Some(false)
         && let Some(plan) = Box::pin(begin_layout(ctx, wish)).await?

@@ -74,6 +74,7 @@ pub async fn import_car(
     let wish = LayoutWish {
         replicas: (replicas_min, replicas_max),
         size_bytes: None,
+        is_split: false,
         metadata,
         constraint,
     };

@@ -58,6 +58,7 @@ pub fn plan_for(
         id,
         part_bytes_max: begun.unwrap_or_else(|| part_bytes_max(scheme.code, capacities)),
         scheme,
+        is_removal: false,
     }
 }
 
@@ -97,7 +98,7 @@ impl Handles<ops::LayoutBegin, Caller> for Context {
 impl Handles<ops::LayoutUpdate, Caller> for Context {
     async fn handle(
         &self,
-        LayoutStepRequest { id, step }: LayoutStepRequest,
+        LayoutStepRequest { id, step, is_removal }: LayoutStepRequest,
         caller: Caller,
     ) -> Result<LayoutStepped, Failure> {
         let (state, mut stepped) = (&self.consensus().state, LayoutStepped::default());
@@ -115,7 +116,12 @@ impl Handles<ops::LayoutUpdate, Caller> for Context {
                 self.submit_to_see(
                     LayoutOp::Add(
                         id,
-                        NewGroup { origin: caller.member, part_bytes_max, parts: placed.await?? },
+                        NewGroup {
+                            origin: caller.member,
+                            part_bytes_max,
+                            parts: placed.await??,
+                            is_removal,
+                        },
                     )
                     .into(),
                     caller,
@@ -126,6 +132,11 @@ impl Handles<ops::LayoutUpdate, Caller> for Context {
                     let pins = parts.iter().filter_map(|(list, _)| state.pins().get(list));
                     pins.map(|pin| query::pin_info(state, &away, &pin.read())).collect()
                 });
+            }
+            LayoutStep::List(after) => {
+                let listed =
+                    self.linearizable(|state| state.content_parts(id, after.as_ref())).await?;
+                stepped.listed = listed.map_err(|it| refusal_failure(&it))?;
             }
             LayoutStep::Complete(content) => {
                 if self.bugs.has(Bug::Parity) {

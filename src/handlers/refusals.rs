@@ -33,7 +33,10 @@ pub(crate) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), 
         let message = format!("the metadata key {} is reserved", direct::DIRECT_KEY);
         return Err(failure(Code::Usage, message).hint("use the direct option of `pin.add`"));
     }
-    if let Some(key) = [SPLIT_KEY, PART_KEY].into_iter().find(|key| metadata.contains_key(*key)) {
+    if let Some(key) = [SPLIT_KEY, PART_KEY, layout::REMOVAL_KEY]
+        .into_iter()
+        .find(|key| metadata.contains_key(*key))
+    {
         return Err(
             failure(Code::Usage, format!("the metadata key {key} is reserved")).hint("omit it")
         );

@@ -23,6 +23,8 @@ pub const SPLIT_KEY: &str = "ipfs-kit.split";
 
 /// The key of a part: the log index of the latest claim that a layout has made on it. Only the state sets it.
 pub const PART_KEY: &str = "ipfs-kit.part";
+/// The key of a part or a root of mutable files that frees space, and so may use a full holder's reserve.
+pub const REMOVAL_KEY: &str = "ipfs-kit.removal";
 
 type Metadata = BTreeMap<String, String>;
 

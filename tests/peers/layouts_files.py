@@ -19,6 +19,7 @@ class Files:
         digest = large_file(file := self.network.path(), mib)
         self.cluster.master.run("files", "write", "--create", "--parents", path, file)
         self.digests[path] = digest
+        return file
 
     def remove(self, path):
         self.cluster.master.run("files", "rm", "--force", path)
@@ -75,6 +76,28 @@ def files_outgrow_their_workers_and_shrink_again(network):
     files.check()
 
 
+def two_writers_pass_the_size_of_a_worker_and_then_fill_all(network):
+    files = Files(network, 5, 48)
+    cluster, master = files.cluster, files.cluster.master
+    master.run("node", "cordon", "m1")
+
+    def write_many(name):
+        for number in range(5):
+            files.write(f"/{name}/{number}", 6)
+            master.run("store", "gc", check=False)
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(write_many, "ab"))
+    assert files.is_spread()
+    for number in range(20):
+        cluster.stored_bytes()
+        done = master.execute("files", "write", "--create", f"/{number}", network.file(12 * MIB))
+        if done.returncode:
+            break
+    assert b"E_FULL" in done.stderr and b"add workers" in done.stderr, done.stderr
+    files.check()
+
+
 def spread_files_are_compacted_while_they_are_written(network):
     files = Files(network, 4, 256)
     master = files.cluster.master
@@ -114,6 +137,7 @@ def files_with_a_lost_part_stay_writable(network):
     files = Files(network, 1, 64, timeout="1s")
     cluster, master, (lost,) = files.cluster, files.cluster.master, files.cluster.workers
     master.run("cluster", "config", "set", "files.spread_above", "0B", "pins.replicas_min", 1, "pins.replicas_max", 1)
+    again = files.write("/again", 2)
     files.write("/lost", 8)
     cluster.add_worker()
     master.run("node", "cordon", "w1")
@@ -121,14 +145,42 @@ def files_with_a_lost_part_stay_writable(network):
     cluster.stored_bytes()
     lost.kill()
     wait_for("health is critical", lambda: master.call("cluster.overview")["health"]["level"] == "critical")
-    error = master.error("files", "reset", "--force", "--yes")
-    assert "not lost" in error, error
+    assert "not lost" in master.error("files", "reset", "--force", "--yes")
     master.run("node", "rm", "w1", "--yes")
     assert "may still be readable" in master.error("files", "reset", "--yes")
-    files.write("/new", 1)
+    master.run("files", "write", "--create", "/same", again)
+    cluster.stored_bytes()
+    assert digest_of_output(master, "files", "read", "/same") == files.digests["/again"]
     files.remove("/lost")
     wait_for("the lost part is dropped", lambda: files.layout()["tolerates"] == 0)
     files.check()
+
+
+def files_are_removed_from_full_workers(network):
+    files = Files(network, 2, 24)
+    cluster, master = files.cluster, files.cluster.master
+    master.run("cluster", "config", "set", "files.spread_above", "0B")
+    master.run("node", "cordon", "m1")
+    files.write("/first", 10)
+    files.write("/second", 10)
+    for worker in cluster.workers:
+        for size in MIB, 64 << 10, 4 << 10, 256, 16:
+            while worker.run("add", "--pin=false", network.file(size), check=False) is not None:
+                pass
+    files.remove("/first")
+    files.check()
+
+
+def spread_files_change_their_privacy(network):
+    files = Files(network, 6, 64)
+    master = files.cluster.master
+    master.run("cluster", "config", "set", "files.spread_above", "0B")
+    for number in range(3):
+        files.write(f"/{number}", 12)
+    for wanted in "true", "false":
+        master.run("files", "private", wanted)
+        files.wait_until_stored(2 * 36 + 6)
+        files.check()
 
 
 def a_backup_that_lacks_the_newest_spread_files_is_restored(network):
@@ -155,8 +207,11 @@ def a_backup_that_lacks_the_newest_spread_files_is_restored(network):
 
 CASES = [
     files_outgrow_their_workers_and_shrink_again,
+    two_writers_pass_the_size_of_a_worker_and_then_fill_all,
     spread_files_are_compacted_while_they_are_written,
     a_spread_pin_is_linked_into_the_files_without_a_copy,
     files_with_a_lost_part_stay_writable,
+    files_are_removed_from_full_workers,
+    spread_files_change_their_privacy,
     a_backup_that_lacks_the_newest_spread_files_is_restored,
 ]

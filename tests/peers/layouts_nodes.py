@@ -43,6 +43,7 @@ class Cluster:
         self.settings = {
             "IPFS_KIT_CACHE_MAX": "0B",
             "IPFS_KIT_CACHE_DISK_MAX": "0B",
+            "IPFS_KIT_CACHE_PREFETCH": "0B",
             "IPFS_KIT_CLUSTER_HEARTBEAT": "250ms",
             "IPFS_KIT_IPFS_TIMEOUT": timeout,
             "IPFS_KIT_CLUSTER_LEASE": "3s",

@@ -10,6 +10,7 @@ use ipfs_kit_core::content::fetch::Config;
 use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY};
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::REMOVAL_KEY;
 use ipfs_kit_core::pin::{ReplicaState, SharedPin, direct};
 use ipfs_kit_core::quantity::display_size;
 use ipfs_kit_core::replicas::pin_tracker::FailureClass;
@@ -92,10 +93,8 @@ impl Replica {
         let base = complete.filter(|_| transfer.blocks.is_intact());
         let mut fetched = transfer.fetch(&scope, base, &sources, purpose).await;
         // A full holder must still take a root from which files were removed.
-        if let (Err(TransferError::Store { full: true, .. }), Some(earlier)) = (&fetched, complete)
-            && is_of_files(view, &root).await
-            && let Some(before) = stated_bytes(transfer, earlier, &sources).await
-            && stated_bytes(transfer, scope, &sources).await.is_some_and(|now| now < before)
+        if let Err(TransferError::Store { full: true, .. }) = &fetched
+            && frees_space(transfer, view, &root, complete, &sources).await
         {
             let removal = Transfer { blocks: transfer.blocks.for_removal(), ..transfer.clone() };
             fetched = Box::pin(removal.fetch(&scope, base, &sources, purpose)).await;
@@ -126,13 +125,26 @@ async fn watch(
     }
 }
 
-/// Whether a root belongs to a namespace. It waits a little if the assignment has overtaken the view.
-async fn is_of_files(view: &SharedView, root: &Cid) -> bool {
+/// Whether a root belongs to a removal from mutable files. It waits a little if the assignment has overtaken the view.
+async fn frees_space(
+    transfer: &Transfer,
+    view: &SharedView,
+    root: &Cid,
+    earlier: Option<cid::Cid>,
+    sources: &[NodeId],
+) -> bool {
     for _ in 0..VIEW_POLLS {
-        if let Some(pin) = view.read(|view| view.pins().get(root).map(SharedPin::read)) {
-            return pin.spec.metadata.contains_key(NAMESPACE_KEY);
+        let Some(pin) = view.read(|view| view.pins().get(root).map(SharedPin::read)) else {
+            tokio::time::sleep(VIEW_POLL_INTERVAL).await;
+            continue;
+        };
+        if let Some(earlier) = earlier.filter(|_| pin.spec.metadata.contains_key(NAMESPACE_KEY))
+            && let Some(before) = stated_bytes(transfer, earlier, sources).await
+            && stated_bytes(transfer, root.to_cid(), sources).await.is_some_and(|now| now < before)
+        {
+            return true;
         }
-        tokio::time::sleep(VIEW_POLL_INTERVAL).await;
+        return pin.spec.metadata.contains_key(REMOVAL_KEY);
     }
     false
 }

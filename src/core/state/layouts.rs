@@ -320,7 +320,8 @@ impl ClusterState {
     }
 
     fn judge_group(&self, id: LayoutId, group: &NewGroup) -> Result<(), Refusal> {
-        let (layout, &NewGroup { origin, part_bytes_max, ref parts }) = (self.layout(id)?, group);
+        let (layout, &NewGroup { origin, part_bytes_max, ref parts, .. }) =
+            (self.layout(id)?, group);
         if layout.part_bytes_max.is_some_and(|it| it != part_bytes_max) {
             return Err(conflict("another member has begun parts of another size"));
         }
@@ -359,7 +360,7 @@ impl ClusterState {
             || self.needs_rebuild(id)
     }
 
-    /// Whether a layout that claims want has lost content, and has no successor. An extended one is compacted instead.
+    /// Whether a layout that claims want has lost content or its manifest, and has no successor. An extended one is compacted instead.
     pub fn needs_rebuild(&self, id: LayoutId) -> bool {
         let is_target = |it: &Layout| {
             let root =
@@ -371,7 +372,7 @@ impl ClusterState {
             it.is_complete()
                 && it.baseline.is_none()
                 && !self.is_intact(id, &BTreeSet::new())
-                && self.has_lost_content(it)
+                && self.has_lost_part(it)
                 && is_target(it)
         })
     }
@@ -417,7 +418,7 @@ impl ClusterState {
         group: &NewGroup,
         out: &mut Vec<Change>,
     ) -> Result<(), Refusal> {
-        let &NewGroup { origin, part_bytes_max, ref parts } = group;
+        let &NewGroup { origin, part_bytes_max, ref parts, .. } = group;
         let scheme = self.layout(id)?.scheme.clone();
         let first = parts.first().and_then(|it| self.pins.slot(&it.list));
         if first.zip(self.layouts.slots.get(&id)).is_none_or(|(slot, all)| !all.contains(slot.0)) {
@@ -431,6 +432,9 @@ impl ClusterState {
         });
         for part in parts {
             let mut claim = part_claim(id, &scheme, (origin, self.index), parts.len(), part);
+            let removal =
+                group.is_removal.then(|| (layout::REMOVAL_KEY.to_owned(), "true".to_owned()));
+            claim.placed.spec.metadata.extend(removal);
             let taken = self.taken_domains(&part.list).unwrap_or_default();
             claim.placed.holders.retain(|node| !taken.contains(node));
             self.claim(Owner::Parts, &claim, out);

@@ -151,6 +151,7 @@ impl ClusterState {
         let new_bytes = spec.size_bytes.unwrap_or(0);
         let verified = |root: &Cid| self.claims.sizes.verified(self.pins.slot(root)?);
         let old_bytes = match self.files_root(user) {
+            Some(root) if self.files_scheme(&root).is_some() => self.stated_files_bytes(&root),
             // It was pinned too, so its size is no longer the one in its links.
             Some(root) if verified(&root).is_some() => None,
             Some(root) => self.pins.get(&root).and_then(|pin| pin.read().spec.size_bytes),

@@ -35,6 +35,8 @@ struct Links {
     /// With the codec, which decides a block's links.
     seen: BTreeSet<(u64, BlockKey)>,
     unresolved: BTreeMap<(u64, BlockKey), Cid>,
+    /// The blocks that nothing links to so far.
+    unlinked: BTreeSet<(u64, BlockKey)>,
     blocks: u64,
     bytes: u64,
 }
@@ -49,13 +51,16 @@ impl Links {
         // A pack of private content has internal CIDs.
         let cid = private::public(cid);
         (self.blocks, self.bytes) = (self.blocks + 1, self.bytes + data.len() as u64);
-        self.seen.insert(key(&cid));
-        self.unresolved.remove(&key(&cid));
+        if self.seen.insert(key(&cid)) && self.unresolved.remove(&key(&cid)).is_none() {
+            self.unlinked.insert(key(&cid));
+        }
         let mut open = links(&cid, data).map_err(invalid)?;
         while let Some(link) = open.pop() {
             if let Some(inline) = identity_data(&link) {
                 open.extend(links(&link, &inline).map_err(invalid)?);
-            } else if !self.seen.contains(&key(&link)) {
+            } else if self.seen.contains(&key(&link)) {
+                self.unlinked.remove(&key(&link));
+            } else {
                 self.unresolved.insert(key(&link), link.into());
             }
         }
@@ -79,6 +84,16 @@ fn read_batch(car: &mut Car, links: &Shared<Links>) -> Result<Vec<Block>, Failur
         links.write(|links| links.take(&block))?;
         bytes += block.data.len();
         batch.push(block);
+    }
+    // They would count as the root's, for everybody who pins it.
+    if let unlinked @ 1.. = links.read(|it| it.unlinked.len())
+        && batch.is_empty()
+    {
+        return Err(failure(
+            Code::Car,
+            format!("the CAR has {unlinked} blocks that are not below its root"),
+        )
+        .hint("nothing was pinned; import it without a layout, and convert it with `pin.set`"));
     }
     Ok(batch)
 }

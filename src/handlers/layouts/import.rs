@@ -59,6 +59,8 @@ pub async fn begin_import(ctx: &Context, scheme: Scheme) -> Result<LayoutPlan, F
 pub(crate) struct LayoutWish<'a> {
     pub(crate) replicas: (Option<u16>, Option<u16>),
     pub(crate) size_bytes: Option<u64>,
+    /// Whether the content is copied from parts, and so stays in parts unless this node has room.
+    pub(crate) is_split: bool,
     pub(crate) metadata: &'a BTreeMap<String, String>,
     pub(crate) constraint: &'a Constraint,
 }
@@ -69,11 +71,19 @@ pub(crate) async fn begin_layout(
     ctx: &Context,
     wish: LayoutWish<'_>,
 ) -> Result<Option<LayoutPlan>, Failure> {
-    let LayoutWish { replicas: (replicas_min, replicas_max), size_bytes, metadata, constraint } =
-        wish;
+    let LayoutWish {
+        replicas: (replicas_min, replicas_max),
+        size_bytes,
+        is_split,
+        metadata,
+        constraint,
+    } = wish;
     let is_too_large = |bytes: &u64| {
         !metadata.contains_key(LAYOUT_KEY)
-            && ctx.blocks.stat().is_ok_and(|it| it.max_bytes.is_some_and(|max| *bytes > max))
+            && ctx.blocks.stat().is_ok_and(|it| {
+                it.max_bytes.is_some_and(|max| *bytes > max)
+                    || is_split && *bytes > it.free_bytes / 2
+            })
     };
     let (asked, size_bytes) =
         (metadata.get(LAYOUT_KEY).and_then(|it| it.parse().ok()), size_bytes.filter(is_too_large));
@@ -179,14 +189,18 @@ pub async fn while_importing<T>(
 
 /// Frees the parts of an import if repeating it would fail again.
 pub(crate) async fn give_up(ctx: &Context, id: LayoutId, error: &Failure) {
-    if [Code::Quota, Code::Full, Code::Replication, Code::Denied]
+    if [Code::Quota, Code::Full, Code::Replication, Code::Denied, Code::Car]
         .iter()
         .any(|code| error.code == *code)
     {
         // Otherwise they end at their deadline.
         drop(
-            ctx.ask::<ops::LayoutUpdate>(LayoutStepRequest { id, step: LayoutStep::Renew(0) })
-                .await,
+            ctx.ask::<ops::LayoutUpdate>(LayoutStepRequest {
+                id,
+                step: LayoutStep::Renew(0),
+                is_removal: false,
+            })
+            .await,
         );
     }
 }

@@ -40,14 +40,10 @@ fn read(blocks: &BlockStore, list: &Cid) -> Result<Option<LayoutManifest>, Strin
     }
     let bytes =
         part.entries().iter().map(|it| block(it.cid)).collect::<Result<Vec<_>, _>>()?.concat();
-    let mut manifest = open_manifest(&bytes)?;
+    let mut manifest: LayoutManifest =
+        codec::open(Kind::Record, &bytes, bytes.len()).map_err(|error| error.to_string())?;
     manifest.groups.push(vec![list_of(&part).map_err(|error| with_causes(&error))?]);
     Ok(Some(manifest))
-}
-
-/// Decodes the concatenated blocks of a manifest.
-pub fn open_manifest(bytes: &[u8]) -> Result<LayoutManifest, String> {
-    codec::open(Kind::Record, bytes, MANIFEST_BYTES_MAX as usize).map_err(|error| error.to_string())
 }
 
 /// What a part of this node says if it is a manifest, with that part as the last group.
@@ -119,7 +115,10 @@ impl Handles<ops::LayoutRecover, Caller> for Context {
         let unplaced = |(list, size_bytes)| PlacedPart { list, size_bytes, holders: Vec::new() };
         let add = |parts: Vec<_>| {
             let parts = parts.into_iter().map(unplaced).collect();
-            submit(LayoutOp::Add(id, NewGroup { origin: caller.member, part_bytes_max, parts }))
+            submit(LayoutOp::Add(
+                id,
+                NewGroup { origin: caller.member, part_bytes_max, parts, is_removal: false },
+            ))
         };
         try_join_all(manifest.groups.into_iter().map(add)).await?;
         if let Some((groups, manifest)) = groups.zip(last) {

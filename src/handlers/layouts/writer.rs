@@ -174,8 +174,8 @@ pub struct Written {
     pub block_bytes: u64,
     /// What [`Writer::keep`] has claimed.
     pub kept: Vec<(Cid, u64)>,
-    /// The layout that has the other blocks, with the manifest of the groups that they are in.
-    pub base: Option<(LayoutId, LayoutManifest)>,
+    /// The layout that has the other blocks, with its parts.
+    pub base: Option<(LayoutId, Vec<(Cid, u64)>)>,
 }
 
 impl Writer<'_> {
@@ -185,6 +185,7 @@ impl Writer<'_> {
         batches: impl Stream<Item = Result<Vec<Block>, Failure>> + Send,
     ) -> Result<Written, Failure> {
         let (blocks, max_bytes) = (&self.ctx.blocks, self.plan.part_bytes_max);
+        let blocks = if self.plan.is_removal { blocks.for_removal() } else { blocks.clone() };
         let splitter =
             Splitter::new(self.plan.scheme.code, self.audience, max_bytes.min(FIRST_PART_BYTES));
         let cutter = Cutter {
@@ -325,8 +326,10 @@ impl Writer<'_> {
 
     /// Each step can be repeated.
     pub async fn step(self, step: LayoutStep) -> Result<LayoutStepped, Failure> {
-        let (request, until) =
-            (LayoutStepRequest { id: self.plan.id, step }, Instant::now() + PATIENCE);
+        let (request, until) = (
+            LayoutStepRequest { id: self.plan.id, step, is_removal: self.plan.is_removal },
+            Instant::now() + PATIENCE,
+        );
         loop {
             match self.ctx.ask::<ops::LayoutUpdate>(request.clone()).await {
                 Err(error) if error.code.is_retryable() && Instant::now() < until => {
@@ -348,14 +351,10 @@ impl Writer<'_> {
             scheme: Scheme { code, replicas: (_, replicas), .. }, part_bytes_max, ..
         } = *self.plan;
         let (mut groups, (base, of_base)) = (std::mem::take(&mut cutter.groups), base.unzip());
-        groups.extend(kept.into_iter().map(|part| (part.0.clone(), vec![part])));
+        let alone = |part: (Cid, u64)| (part.0.clone(), vec![part]);
+        groups.extend(kept.into_iter().map(alone));
         let own = groups.len() as u64 + 1;
-        groups.extend(
-            of_base
-                .into_iter()
-                .flat_map(|it| it.groups)
-                .filter_map(|it| Some((it.first()?.0.clone(), it))),
-        );
+        groups.extend(of_base.into_iter().flatten().map(alone));
         let groups = groups.into_values().collect();
         let manifest =
             LayoutManifest { root: root.clone(), size, code, replicas, part_bytes_max, groups };

@@ -9,11 +9,12 @@ use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::level::Feature;
-use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_core::ops::{self, CidRequest, PinAddRequest};
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 
 use crate::content::blocks_of;
 use crate::dag_batches::{dag_batches, stated_bytes};
+use crate::layouts::has_layouts;
 use crate::layouts::import::{LayoutWish, begin_layout, copy_into_parts};
 use crate::private::pins::{audience_in_use, own_form};
 use crate::private::{is_stored, locate, writing};
@@ -87,10 +88,20 @@ async fn copy(
     let top = ipfs_kit_core::pin::direct::scope(&root.public(), pin.direct);
     let blocks = Blocks { purpose: Purpose::Warm, ..blocks_of(ctx, root.clone(), caller).await };
     let size_bytes = stated_bytes(&blocks, top).await;
+    let source = CidRequest {
+        cid: if root.is_private() && to.is_none() { root.clone() } else { root.public() },
+    };
+    let is_split =
+        has_layouts(ctx) && ctx.ask::<ops::PinStatus>(source).await.is_ok_and(|it| it.split);
     let mut batches = dag_batches(blocks, top)?.boxed();
     let PinAddRequest { replicas_min, replicas_max, ref metadata, ref constraint, .. } = *pin;
-    let wish =
-        LayoutWish { replicas: (replicas_min, replicas_max), size_bytes, metadata, constraint };
+    let wish = LayoutWish {
+        replicas: (replicas_min, replicas_max),
+        size_bytes,
+        is_split,
+        metadata,
+        constraint,
+    };
     if !pin.direct
         && let Some(plan) = Box::pin(begin_layout(ctx, wish)).await?
     {

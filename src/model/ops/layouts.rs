@@ -34,6 +34,9 @@ pub struct LayoutPlan {
     pub scheme: Scheme,
     /// The largest average size of a part that suits the members.
     pub part_bytes_max: u64,
+    /// Whether it frees space, and so may use the reserve of full members.
+    #[serde(default)]
+    pub is_removal: bool,
 }
 
 /// A builder's next step.
@@ -41,6 +44,9 @@ pub struct LayoutPlan {
 pub struct LayoutStepRequest {
     pub id: LayoutId,
     pub step: LayoutStep,
+    /// As in the plan.
+    #[serde(default)]
+    pub is_removal: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -53,6 +59,8 @@ pub enum LayoutStep {
     Renew(u64),
     /// Says that every block is in a group.
     Complete(LayoutContent),
+    /// Lists the parts that have content, after this one.
+    List(Option<Cid>),
 }
 
 /// The DAG that a layout keeps.
@@ -125,6 +133,9 @@ pub struct LayoutStepped {
     pub parts: Vec<PinInfo>,
     /// The parts whose missing replicas keep the layout from being completed.
     pub lacking: u64,
+    /// The next listed parts and their sizes, in the order of their CIDs. Empty at the end.
+    #[serde(default)]
+    pub listed: Vec<(Cid, u64)>,
 }
 
 /// Asks a member to build a layout, or to go on with it.
@@ -152,8 +163,9 @@ pub struct LayoutReuse {
     pub needed_percent: u8,
     /// Whether small parts are merged.
     pub merges: bool,
-    /// Whether to walk what the DAG shares with the base too, for its exact size.
-    pub measures: bool,
+    /// Whether to walk what the DAG shares with the base too: for its exact size, or for blocks of lost parts that have
+    /// been written again.
+    pub walks_all: bool,
 }
 
 /// An earlier version of a DAG.
@@ -161,7 +173,7 @@ pub struct LayoutReuse {
 pub struct LayoutBase {
     pub id: LayoutId,
     pub root: Cid,
-    pub manifest: PartHolders,
+    pub block_bytes: u64,
 }
 
 /// How far a build is.

@@ -103,7 +103,7 @@ pub struct LayoutInfo {
     pub bytes: u64,
     /// Those that are below their minimum of replicas.
     pub lacking_parts: u64,
-    /// Those that no member has, not even one that is down.
+    /// Those with content that no member has, not even one that is down.
     #[serde(default)]
     pub lost_parts: u64,
     /// How many more failure domains can fail; `None` if it is incomplete, or some content cannot be read now.

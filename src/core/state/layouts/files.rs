@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use crate::claim::{Claim, Owner};
 use crate::files::{self, NAMESPACE_KEY, Namespace, RETAINED_MS, SIZE_KEY, read_namespace};
 use crate::id::{Cid, NodeId};
-use crate::layout::{AUTO_KEY, Code, Layout, LayoutId, Scheme};
+use crate::layout::{AUTO_KEY, Code, Layout, LayoutId, REMOVAL_KEY, Scheme};
 use crate::level::Feature;
-use crate::pin::PinSpec;
+use crate::pin::{Pin, PinSpec, SharedPin};
 use crate::proto::Usage;
 use crate::records::TableId;
 use crate::replicas::groups::{Fit, SPREAD_BYTES_MIN, fit};
@@ -17,6 +17,8 @@ use crate::state::ClusterState;
 
 /// Whole replicas of up to this size are made within one commit, and so are parts.
 const SMALL_BYTES: u64 = SPREAD_BYTES_MIN / 2;
+
+const LARGE_WRITE_BYTES: u64 = 1 << 20;
 
 /// A root that gets a new layout in the background, while commits go on.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,12 +43,18 @@ impl ClusterState {
         self.files_claim(root, Claim::scheme)
     }
 
+    /// Whether files were removed to make a root.
+    pub fn is_removal(&self, root: &Cid) -> bool {
+        self.files_claim(root, |claim| claim.metadata.contains_key(REMOVAL_KEY).then_some(()))
+            .is_some()
+    }
+
     /// The key of the namespace that claims a root.
     pub fn namespace_of(&self, root: &Cid) -> Option<String> {
         self.files_claim(root, |claim| claim.metadata.get(NAMESPACE_KEY).cloned())
     }
 
-    fn stated_files_bytes(&self, root: &Cid) -> Option<u64> {
+    pub(in crate::state) fn stated_files_bytes(&self, root: &Cid) -> Option<u64> {
         self.files_claim(root, |claim| claim.metadata.get(SIZE_KEY)?.parse().ok())
     }
 
@@ -54,27 +62,29 @@ impl ClusterState {
         self.config().and_then(|it| it.get(Key::FilesSpread)).is_some_and(|max| bytes > max)
     }
 
-    /// Whether files that grow from the `current` root to `bytes` fit too few members, and fit all together.
+    /// Whether files that grow from the `current` root fit the members together, and too few have the `needed` room.
     fn outgrows(
         &self,
         current: Option<&Cid>,
         scheme: &Scheme,
-        bytes: u64,
+        (bytes, needed): (u64, u64),
         usage: &BTreeMap<NodeId, Usage>,
     ) -> bool {
-        let holders = Vec::from_iter(
-            current
-                .and_then(|it| self.pins.get(it))
-                .iter()
-                .flat_map(|it| Vec::from_iter(it.read().pinned_on())),
-        );
+        let pin = current.and_then(|it| self.pins.get(it)).map(SharedPin::read);
         let held = current.and_then(|it| self.stated_files_bytes(it)).unwrap_or(SMALL_BYTES);
-        let free = |node| usage.get(&node).map(|it| it.max_bytes.saturating_sub(it.used_bytes));
-        let room =
-            |node| Some(free(node)?.saturating_add(if holders.contains(&node) { held } else { 0 }));
-        let fleet = Fleet::of(self);
-        fit(self, &fleet, scheme, bytes, room) != Fit::Whole
-            && fit(self, &fleet, scheme, bytes, free) == Fit::Spread
+        let free = |it: &Usage| it.max_bytes.saturating_sub(it.used_bytes);
+        // The used space may have been reported before the latest commits.
+        let room = |node| {
+            let (it, is_holder) =
+                (usage.get(&node)?, pin.iter().flat_map(Pin::pinned_on).any(|it| it == node));
+            Some(free(it).saturating_add(if is_holder { held } else { 0 }).min(it.max_bytes))
+        };
+        let (fleet, replicas) = (Fleet::of(self), scheme.replicas.1);
+        let shares = usage.iter().filter(|it| fleet.is_first_choice(*it.0));
+        let shares = Vec::from_iter(shares.map(|it| u128::from(free(it.1).min(bytes))));
+        fit(self, &fleet, scheme, needed, room) != Fit::Whole
+            && shares.len() > replicas.into()
+            && shares.iter().sum::<u128>() >= u128::from(bytes) * u128::from(replicas)
     }
 
     /// Decides whether a root is spread that is staged for a namespace, and has `bytes` according to its links.
@@ -85,24 +95,47 @@ impl ClusterState {
         bytes: u64,
         usage: &BTreeMap<NodeId, Usage>,
     ) {
-        let is_wanted = self.is_above_policy(bytes);
+        let (current, is_wanted) = (namespace.root(), self.is_above_policy(bytes));
+        if let Some((current, scheme)) = current.and_then(|it| Some((it, self.files_scheme(it)?))) {
+            if self.stated_files_bytes(current).is_some_and(|before| bytes < before) {
+                spec.metadata.insert(REMOVAL_KEY.to_owned(), "true".to_owned());
+            }
+            // With other replicas it could not be built on the current root, and would need the lost blocks.
+            if self.layouts.target(current, &scheme).is_some_and(|it| self.is_damaged(it)) {
+                (spec.replicas_min, spec.replicas_max) = scheme.replicas;
+                spec.metadata.insert(AUTO_KEY.to_owned(), scheme.code.to_string());
+                spec.metadata.insert(SIZE_KEY.to_owned(), bytes.to_string());
+                return;
+            }
+        }
         if self.is_standalone
             || !self.level().has(Feature::Layouts)
             || bytes <= SMALL_BYTES && !is_wanted
         {
             return;
         }
-        let (root, current) = (&spec.cid, namespace.root());
+        let root = &spec.cid;
         let scheme =
             Scheme::new(Code::NONE, (spec.replicas_min, spec.replicas_max), Default::default());
+        let before = current.and_then(|it| self.stated_files_bytes(it));
+        let growth =
+            Some(bytes.saturating_sub(before.unwrap_or(0))).filter(|it| *it > LARGE_WRITE_BYTES);
+        // A large write is replicated ahead of its commit, perhaps under another root, and others may be in progress.
+        let is_spread_ahead = || {
+            let key = spec.metadata.get(NAMESPACE_KEY);
+            self.layouts
+                .roots()
+                .any(|it| self.files_scheme(it).is_some() && self.namespace_of(it).as_ref() == key)
+        };
+        let needed =
+            growth.map_or(bytes, |it| bytes.saturating_add(it.min(bytes / 2).max(bytes / 4)));
         // Larger files are converted in the background. The used space includes a root that is being fetched.
         let begins = || {
             !self.pins.contains_key(root)
-                && (is_wanted
-                    && current
-                        .and_then(|it| self.stated_files_bytes(it))
-                        .is_none_or(|it| it <= SMALL_BYTES)
-                    || bytes > SPREAD_BYTES_MIN && self.outgrows(current, &scheme, bytes, usage))
+                && (is_wanted && before.is_none_or(|it| it <= SMALL_BYTES)
+                    || growth.is_some() && is_spread_ahead()
+                    || bytes > SPREAD_BYTES_MIN
+                        && self.outgrows(current, &scheme, (bytes, needed), usage))
         };
         // A whole root may have been staged before the conversion, and committed after it.
         if namespace.retained().chain([root]).any(|it| self.files_scheme(it).is_some()) || begins()
@@ -196,7 +229,12 @@ impl ClusterState {
         let is_due = self.may_convert(root, Code::NONE)
             && (self.is_above_policy(bytes)
                 || bytes > SPREAD_BYTES_MIN
-                    && self.outgrows(Some(root), &scheme, bytes.saturating_add(bytes / 4), usage));
+                    && self.outgrows(
+                        Some(root),
+                        &scheme,
+                        (bytes, bytes.saturating_add(bytes / 4)),
+                        usage,
+                    ));
         is_due.then(|| Upkeep {
             root: root.clone(),
             scheme,

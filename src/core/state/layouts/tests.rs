@@ -51,7 +51,12 @@ fn group(id: LayoutId, part_bytes_max: u64) -> LayoutOp {
     };
     LayoutOp::Add(
         id,
-        NewGroup { origin: NodeId(2), part_bytes_max, parts: SHARDS.map(part).into() },
+        NewGroup {
+            origin: NodeId(2),
+            part_bytes_max,
+            parts: SHARDS.map(part).into(),
+            is_removal: false,
+        },
     )
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::{Cid, NodeId};
-use crate::layout::{Layout, LayoutId, is_split};
+use crate::layout::{Layout, LayoutId, Version, is_split};
 use crate::member::Domain;
 use crate::pin::{Pin, SharedPin};
 use crate::state::ClusterState;
@@ -81,16 +81,27 @@ impl ClusterState {
             )
         };
         let most = usize::from(layout.scheme.replicas.1).saturating_sub(1);
-        let least = layout
-            .groups
-            .iter()
-            .try_fold(most, |least, group| Some(least.min(of_group(group)?)))?;
+        let least =
+            layout.content().try_fold(most, |least, group| Some(least.min(of_group(group)?)))?;
         u16::try_from(least).ok()
     }
 
     /// Whether some block cannot be read even if the members that are only away return.
     pub(crate) fn has_lost_content(&self, layout: &Layout) -> bool {
         self.tolerance(layout, &BTreeSet::new()).is_none()
+    }
+
+    /// The same, and quick for a layout that is intact.
+    pub fn is_damaged(&self, (id, layout): (LayoutId, &Layout)) -> bool {
+        layout.is_complete()
+            && !self.is_intact(id, &BTreeSet::new())
+            && self.has_lost_content(layout)
+    }
+
+    /// Whether it has lost content or a manifest, which no repair makes again.
+    pub(super) fn has_lost_part(&self, layout: &Layout) -> bool {
+        let is_lost = |it: &Version| !self.is_readable(&it.manifest, &BTreeSet::new());
+        layout.roots.values().flatten().any(is_lost) || self.has_lost_content(layout)
     }
 
     /// Whether some complete layout of a root can be read.
@@ -106,11 +117,12 @@ impl ClusterState {
         !is_split(&pin.spec.metadata) || self.has_readable_layout(&pin.spec.cid, &BTreeSet::new())
     }
 
-    /// The parts that no member has, not even one that is down.
+    /// The parts with content that no member has, not even one that is down.
     pub fn lost_parts(&self, layout: &Layout) -> u64 {
         let is_held = |pin: Pin| pin.pinned_on().any(|node| self.members.contains_key(&node));
         layout
-            .parts()
+            .content()
+            .flatten()
             .filter(|part| !self.pins.get(part).is_some_and(|it| is_held(it.read())))
             .count() as u64
     }

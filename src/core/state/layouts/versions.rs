@@ -14,6 +14,9 @@ use crate::ops::LayoutContent;
 use crate::pin::{Pin, SharedPin};
 use crate::state::ClusterState;
 
+#[cfg(test)]
+mod tests;
+
 impl ClusterState {
     pub(super) fn judge_extension(
         &self,
@@ -96,6 +99,24 @@ impl ClusterState {
         }
     }
 
+    /// A page of a layout's parts with content, and their sizes. The order does not change when it is extended.
+    pub fn content_parts(
+        &self,
+        id: LayoutId,
+        after: Option<&Cid>,
+    ) -> Result<Vec<(Cid, u64)>, Refusal> {
+        const LISTED_MAX: usize = 4096;
+        let mut lists =
+            Vec::from_iter(self.layout(id)?.content().flatten().filter(|it| Some(*it) > after));
+        if lists.len() > LISTED_MAX {
+            lists.select_nth_unstable(LISTED_MAX);
+            lists.truncate(LISTED_MAX);
+        }
+        lists.sort_unstable();
+        let size_bytes = |list| self.pins.get(list)?.read().spec.size_bytes;
+        Ok(lists.into_iter().map(|list| (list.clone(), size_bytes(list).unwrap_or(0))).collect())
+    }
+
     /// A root no longer needs a layout, which ends with its last one.
     pub(super) fn detach_root(&mut self, id: LayoutId, root: &Cid, out: &mut Vec<Change>) {
         let Some(layout) = self.layouts.get(id) else { return };
@@ -133,9 +154,12 @@ impl ClusterState {
         let Some((baseline, version)) = layout.baseline.zip(layout.version(root)) else {
             return false;
         };
-        if !self.is_intact(id, &BTreeSet::new()) {
-            // Otherwise repair comes first.
-            return self.has_lost_content(layout);
+        let is_intact = self.is_intact(id, &BTreeSet::new());
+        if !is_intact
+            && (!self.is_readable(&version.manifest, &BTreeSet::new())
+                || self.has_lost_content(layout))
+        {
+            return true;
         }
         let needed = version.size.block_bytes;
         let unneeded = layout.bytes.saturating_sub(baseline.surplus_bytes).saturating_sub(needed);
