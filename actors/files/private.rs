@@ -12,7 +12,7 @@ use ipfs_kit_handlers::{Caller, failure};
 
 use crate::Files;
 use crate::replicate::{Built, replicate_root};
-use crate::tree::latest_files;
+use crate::tree::{guard_root, latest_files};
 use crate::writer::commit_replicated;
 
 /// Each later attempt copies only what has changed during the one before.
@@ -33,7 +33,7 @@ impl Handles<ops::FilesPrivate, Caller> for Files {
             if head.namespace.root() == Some(&root) {
                 return Ok(FilesChanged { root, revision });
             }
-            let guard = ctx.guards.guard(root.to_cid());
+            let guard = guard_root(ctx, head, root.to_cid());
             // Holders copy public blocks into a private pin by themselves, but never the reverse.
             let _published = match audience {
                 None => Some(publish(ctx, &old, false, caller).await?),

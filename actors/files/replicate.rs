@@ -144,8 +144,11 @@ fn not_replicated(root: &Cid, error: Failure) -> Failure {
             }
             () => (Code::Unavailable, "`status` shows whether the workers are up"),
         };
-        return failure(code, format!("the new root {root} could not be stored {reason}"))
-            .hint(format!("nothing was changed; {hint}"));
+        return failure(
+            code,
+            format!("the new root {} could not be stored {reason}", root.public()),
+        )
+        .hint(format!("nothing was changed; {hint}"));
     }
     failure(Code::Unavailable, format!("the new root {root} could not be replicated"))
         .hint(format!("nothing was changed; `pin.status {root}` shows the holders' reasons"))

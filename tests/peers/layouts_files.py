@@ -172,14 +172,15 @@ def files_are_removed_from_full_workers(network):
 
 
 def spread_files_change_their_privacy(network):
-    files = Files(network, 6, 64)
+    files = Files(network, 8, 48)
     master = files.cluster.master
     master.run("cluster", "config", "set", "files.spread_above", "0B")
-    for number in range(3):
-        files.write(f"/{number}", 12)
+    for number in range(5):
+        files.cluster.stored_bytes()
+        files.write(f"/{number}", 10)
     for wanted in "true", "false":
         master.run("files", "private", wanted)
-        files.wait_until_stored(2 * 36 + 6)
+        files.wait_until_stored(2 * 50 + 6)
         files.check()
 
 
