@@ -6,6 +6,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use bytes::Bytes;
 use ipfs_kit_actors::content::leases::leased_import;
 use ipfs_kit_content::cid::Cid as ParsedCid;
+use ipfs_kit_content::links::links;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, Violation};
@@ -128,7 +129,12 @@ pub type Below = BTreeMap<Cid, BTreeSet<Key>>;
 
 /// GC-1: after enough rest a node keeps nothing but what it holds, and what it has added for a pin that is `short` of its
 /// minimum. `Ok` when that is so.
-pub fn collected(handle: &Handle, short: &BTreeSet<Cid>, below: &mut Below) -> Result<(), String> {
+pub fn collected(
+    handle: &Handle,
+    short: &BTreeSet<Cid>,
+    unplaced: &[Cid],
+    below: &mut Below,
+) -> Result<(), String> {
     let blocks = handle.blocks();
     let leases = blocks.leases();
     let added = leases.iter().filter_map(leased_import).map(|root| Cid::from(&root));
@@ -148,17 +154,24 @@ pub fn collected(handle: &Handle, short: &BTreeSet<Cid>, below: &mut Below) -> R
     if missing > 0 {
         return Err(format!("{missing} blocks below what is held are missing"));
     }
+    // A shard that has no failure domain to go to has no holder, so whoever has some of it keeps that.
+    for list in unplaced.iter().map(Cid::to_cid) {
+        let block = blocks.get(list).ok().flatten();
+        let listed = block.and_then(|it| links(&list, &it).ok()).unwrap_or_default();
+        kept.extend(listed.into_iter().chain([list]).map(Key::from));
+    }
     let mut after = None;
-    let mut surplus = 0;
+    let mut surplus = Vec::new();
     loop {
         let page = blocks.page(after, 1_000).map_err(|error| error.to_string())?;
         let Some((last, _)) = page.last() else { break };
         after = Some(*last);
-        surplus += page.iter().filter(|(key, _)| !kept.contains(key)).count();
+        surplus.extend(page.iter().map(|it| it.0).filter(|key| !kept.contains(key)));
     }
-    if surplus == 0 {
-        return Ok(());
-    }
+    let Some(first) = surplus.first() else { return Ok(()) };
     let leases: Vec<String> = leases.into_iter().map(|lease| lease.reason).collect();
-    Err(format!("{surplus} blocks that nobody needs are kept, leases: {leases:?}"))
+    Err(format!(
+        "{} blocks that nobody needs are kept, such as {first:?}; leases: {leases:?}",
+        surplus.len()
+    ))
 }

@@ -140,8 +140,14 @@ fn collected(cluster: &Cluster, below: &mut Below) -> Result<(), String> {
         short.map(|pin| pin.spec.cid).collect()
     });
     let short = short.unwrap_or_default();
+    let unplaced = leader.state(|state| {
+        let is_unplaced =
+            |it: &Cid| state.is_shard(it) && state.pins()[it].read().pinned_on().next().is_none();
+        Vec::from_iter(state.pins().keys().filter(is_unplaced))
+    });
+    let unplaced = unplaced.unwrap_or_default();
     for (host, handle) in cluster.running() {
-        crate::checkers::last::collected(&handle, &short, below)
+        crate::checkers::last::collected(&handle, &short, &unplaced, below)
             .map_err(|missing| format!("{}: {missing}", cluster.world.host(host).name))?;
     }
     Ok(())
