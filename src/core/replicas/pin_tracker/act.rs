@@ -244,6 +244,15 @@ fn act(
             entry.local = Local::Forgetting { again_ms };
             Some(again_ms)
         }
+        // The replica counts as durable meanwhile, so its record is replaced, and repeated as for a new assignment.
+        (Want::Held(desire), Local::Complete)
+            if desire.is_direct() && !entry.is_direct && desire.granted == entry.recorded =>
+        {
+            out.push(Effect::Record(Held { cid: cid.clone(), granted: desire.granted }));
+            (entry.is_direct, entry.recorded, entry.record_ms) =
+                (true, desire.granted.saturating_sub(1), again_ms);
+            Some(again_ms)
+        }
         // The pin changed between direct and recursive, so the copy is made again.
         (Want::Held(desire), Local::Complete) if desire.is_direct() != entry.is_direct => {
             out.push(Effect::Forget { cid: cid.clone() });

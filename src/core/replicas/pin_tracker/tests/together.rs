@@ -164,3 +164,15 @@ fn a_direct_copy_is_fetched_again_before_it_is_reported_for_a_recursive_pin() {
         assert!(!node.tracker.is_direct(&root));
     }
 }
+
+#[test]
+fn a_whole_replica_becomes_a_direct_one_without_a_gap() {
+    let root: Cid = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse().unwrap();
+    let direct = Desire { cid: root.clone(), committed: ReplicaState::Pinned, ..block(0, 1) };
+    let held = Held { cid: root.clone(), granted: direct.granted };
+    let mut node = Node::new(Config::default());
+    node.tracker = PinTracker::new(Config::default(), 1);
+    node.step(Input::Restored { complete: vec![held.clone()] });
+    assert_eq!(node.step(Input::Desired(direct)), [Effect::Record(held.clone())]);
+    assert!(node.step(Input::Recorded(held)).is_empty() && node.tracker.is_direct(&root));
+}
