@@ -81,16 +81,29 @@ impl Handles<ops::NodeRole, Caller> for Context {
         let node = find_named(self, &request.node)?;
         forecast_moves(self, node, request.role)?;
         let consensus = self.consensus();
-        let steps_down = is_in_raft(self, node)? && request.role != Role::Master;
-        // Not drained, as one that leaves: that moves what it holds, and ends its membership. It is kept
-        // out of Raft until the role is committed, or Raft would take it back.
-        let _stepping_down = steps_down.then(|| consensus.step_down(node));
-        if steps_down {
-            out_of_raft(self, node).await?;
+        let must_step_down =
+            || Ok::<_, Failure>(is_in_raft(self, node)? && request.role != Role::Master);
+        let mut caller = caller;
+        loop {
+            let steps_down = must_step_down()?;
+            // Not drained, as one that leaves: that moves what it holds, and ends its membership. It is kept
+            // out of Raft until the role is committed, or Raft would take it back.
+            let _stepping_down = steps_down.then(|| consensus.step_down(node));
+            if steps_down {
+                out_of_raft(self, node).await?;
+            }
+            let change = role_change(self, node, request.role, caller)?;
+            match self.submit_to_see(change, caller).await {
+                // It had just been promoted, and has become a learner since. The refusal has used up the request's ID.
+                Err(error) if error.code == Code::Conflict && !steps_down && must_step_down()? => {
+                    caller.request = None
+                }
+                submitted => {
+                    return submitted
+                        .and_then(|()| node_info(self, node).ok_or_else(|| gone(node)));
+                }
+            }
         }
-        let change = role_change(self, node, request.role, caller)?;
-        self.submit_to_see(change, caller).await?;
-        node_info(self, node).ok_or_else(|| gone(node))
     }
 }
 
