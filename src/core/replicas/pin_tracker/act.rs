@@ -196,6 +196,7 @@ impl PinTracker {
 }
 
 /// Moves one entry on; returns when an unanswered intent is repeated.
+#[expect(clippy::too_many_lines, reason = "one table of transitions, whose order matters")]
 fn act(
     config: &Config,
     queues: &mut Queues,
