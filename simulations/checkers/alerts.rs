@@ -75,7 +75,10 @@ fn risk_of_layout(state: &ClusterState, layout: &Layout) -> Risk {
             count(part, ReplicaState::Pinned) + count(part, ReplicaState::Assigned) < min
         })
     };
-    let is_lost = layout.content().any(is_lost);
+    // Only a restore needs a manifest.
+    let is_manifest =
+        |group: &Vec<Cid>| layout.roots.values().flatten().any(|it| it.manifest == group[0]);
+    let is_lost = layout.groups.iter().any(|group| is_lost(group) && !is_manifest(group));
     (is_lost, !is_lost && layout.groups.iter().any(is_short))
 }
 

@@ -48,10 +48,6 @@ impl Moves {
     pub(super) fn observe(&mut self, state: &ClusterState) -> Vec<Violation> {
         let pin_of = |moving: &ReplicaMove| state.pins().get(&moving.cid).map(SharedPin::read);
         let mut found = Vec::new();
-        // Afterwards the target may be assigned again, as when the pin is split.
-        let was_released =
-            |(moving, pin, _): &&(ReplicaMove, Pin, _)| !pin.replicas.contains_key(&moving.from);
-        let judged = Vec::from_iter(self.seen.iter().filter(was_released).map(|it| it.0.clone()));
         for (moving, before, was_live) in std::mem::take(&mut self.seen) {
             let pin = pin_of(&moving).filter(|pin| pin.created_ms == before.created_ms);
             let Some(pin) = pin else { continue };
@@ -70,7 +66,7 @@ impl Moves {
         }
         for moving in state.moves() {
             if let Some(pin) = pin_of(&moving) {
-                if !judged.contains(&moving) && is_released_early(state, &moving, &pin) {
+                if is_released_early(state, &moving, &pin) {
                     let ReplicaMove { cid, from, to, .. } = &moving;
                     let detail = format!("{cid} is released on {from} while {to} is still copying");
                     found.push(Violation { id: "MOVE-2", detail });
