@@ -428,6 +428,20 @@ def a_failed_disk(network):
     tab.assert_no_errors()
 
 
+def an_erasure_coded_pin(network):
+    members = start_cluster(network, masters=1, workers=3)
+    master = members["master-1"]
+    cid = master.text("-q", "add", "--name", "coded", "--erasure", "2+1", network.file(3_000_000))
+    tab = log_in(network, master)
+    tab.open("pins", "coded")
+    assert ["2+1" in row for row in tab.rows("Pins")] == [True]
+    tab.open(f"pin?cid={cid}", "tolerates 1 more failure")
+    members["worker-2"].kill()
+    tab.see("tolerates 0 more failures")
+    tab.inspect("pin-coded")
+    tab.assert_no_errors()
+
+
 def assert_paged(tab, label, total):
     """Checks that two pages of a table have each row once."""
     pager = f'[aria-label="{label}"] + .pager a'
@@ -499,6 +513,7 @@ CASES = [
     the_other_actions,
     remotes_backups_and_archived_pins,
     a_failed_disk,
+    an_erasure_coded_pin,
     names_and_users,
     a_published_site,
     a_cluster_through_failures,
