@@ -128,7 +128,14 @@ pub fn with_remotes(
         metadata.insert(marks::ARCHIVE_KEY.to_owned(), marks::DEFAULT_REPLICAS.to_owned());
     }
     if is_zero {
-        (request.replicas_min, request.replicas_max) = (Some(1), Some(1));
+        // With other replicas, a spread pin would be cut again just before its parts are freed.
+        let own = state
+            .claims(&request.cid)
+            .into_iter()
+            .find(|it| it.owner == owner && it.name == request.name);
+        let spread = own.and_then(|it| it.scheme()).filter(|it| !it.code.is_erasure());
+        let (min, max) = spread.map_or((1, 1), |it| it.replicas);
+        (request.replicas_min, request.replicas_max) = (Some(min), Some(max));
     }
     Ok(request)
 }

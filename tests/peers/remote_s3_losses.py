@@ -381,8 +381,22 @@ def loss_of_the_cluster_with_an_erasure_coded_pin(site: Site) -> None:
         site.assert_content(master, cid, tree)
 
 
+def archiving_a_spread_pin(site: Site) -> None:
+    master, tree = site.single_master(), site.directory({f"file-{number}": 300 * KIB for number in range(10)})
+    site.join(*[site.node(it, "--zone", it, *master.join_options("worker")) for it in ("w1", "w2")])
+    cid = master.add(tree, "--spread", "--replicas", 2, "--remote", REMOTE)
+    assert len(master.json("pin", "set", cid, "--replicas", 0)["layouts"]) == 1, "it is cut again"
+    eventually("the parts are freed", lambda: not master.pin(cid).get("layouts"), 300)
+    site.assert_content(master, cid, tree)
+    master.run("pin", "restore", cid)
+    eventually("it is spread again", lambda: [it["state"] for it in master.pin(cid)["layouts"]] == ["complete"], 300)
+    with site.reading_replicas():
+        site.assert_content(master, cid, tree)
+
+
 CASES = [
     loss_of_the_cluster_with_an_erasure_coded_pin,
+    archiving_a_spread_pin,
     loss_of_a_shared_pack_on_a_standalone_node,
     loss_of_a_pack_before_content_is_added_again,
     loss_of_a_shared_pack_to_cold_storage,
