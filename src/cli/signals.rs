@@ -34,7 +34,7 @@ impl StopSignal {
     pub fn error(self) -> CliError {
         CliError::new(Code::Interrupted, "interrupted")
             .hint(
-                "an add or dag import leaves nothing behind unless its pin was committed; remote import keeps \
+                "an add, dag import or files write leaves nothing behind unless it was committed; remote import keeps \
                  its downloads, and resumes when run again; other operations may still complete",
             )
             .ended_by(self.exit_code())
