@@ -14,7 +14,6 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, FilesCommitRequest, FilesHead, FilesPushRequest, FilesStageRequest, PushedBlocks,
 };
-use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_handlers::pushes::may_push;
 use ipfs_kit_handlers::replica_wait::{Awaited, wait_for_true_copies};
 use ipfs_kit_handlers::{Caller, Context, failure};
@@ -132,23 +131,6 @@ pub(crate) async fn replicate_ahead(
 fn not_replicated(root: &Cid, error: Failure) -> Failure {
     if error.code != Code::Replication && error.code != Code::NotFound {
         return error;
-    }
-    if let Some((_, reason)) = error.message.split_once("its parts could not be made ") {
-        let lacks = |what| reason.contains(what);
-        let (code, hint) = match () {
-            () if lacks("than the quota") => {
-                (Code::Quota, "remove files, or ask for a larger quota")
-            }
-            () if lacks(ReplicaState::NO_SPACE) => {
-                (Code::Full, "add workers, or remove files, whose space is free within 10 minutes")
-            }
-            () => (Code::Unavailable, "`status` shows whether the workers are up"),
-        };
-        return failure(
-            code,
-            format!("the new root {} could not be stored {reason}", root.public()),
-        )
-        .hint(format!("nothing was changed; {hint}"));
     }
     failure(Code::Unavailable, format!("the new root {root} could not be replicated"))
         .hint(format!("nothing was changed; `pin.status {root}` shows the holders' reasons"))

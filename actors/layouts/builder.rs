@@ -7,6 +7,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::cid::{Block, Codec};
 use ipfs_kit_content::links::links;
 use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Handles, LayoutBuildRequest, LayoutBuilt, ReplicaSize};
 use ipfs_kit_handlers::Caller;
 use ipfs_kit_handlers::dag_batches::dag_batches;
@@ -73,14 +74,15 @@ async fn run_build(service: &Layouts, request: LayoutBuildRequest) {
         }
     };
     let state = tokio::select! {
-        biased;
-        built = Box::pin(build(service, &request)) => match built {
-            Ok(()) => LayoutBuilt::Complete,
-            Err(error) if is_full(&error) => LayoutBuilt::Full(error.message),
-            Err(error) => LayoutBuilt::Failed(error.message),
-        },
-        () = abandoned => LayoutBuilt::Failed("the leader stopped asking for it".to_owned()),
-    };
+            biased;
+            built = Box::pin(build(service, &request)) => match built {
+                Ok(()) => LayoutBuilt::Complete,
+                Err(error) if error.code == Code::Quota => LayoutBuilt::OverQuota(error.message),
+    Err(error) if is_full(&error) => LayoutBuilt::Full(error.message),
+                Err(error) => LayoutBuilt::Failed(error.message),
+            },
+            () = abandoned => LayoutBuilt::Failed("the leader stopped asking for it".to_owned()),
+        };
     service.builds.write(|builds| builds.get_mut(&id).map(|it| it.state = state));
 }
 

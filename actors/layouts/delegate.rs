@@ -6,7 +6,9 @@ use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::{self, LayoutId, LayoutOp, Scheme};
 use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::ops::{self, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutReuse};
+use ipfs_kit_core::ops::{
+    self, BuildFailure, BuildLimit, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutReuse,
+};
 use ipfs_kit_core::pin::{Pin, SharedPin, network};
 use ipfs_kit_core::replicas::groups::check_scheme;
 use ipfs_kit_core::rights;
@@ -20,18 +22,8 @@ use crate::builder::ANSWER_AFTER;
 /// How much of an existing part a DAG must need to keep it.
 pub(crate) const NEEDED_PERCENT: u8 = 75;
 
-/// Why an attempt has ended.
-#[derive(Debug)]
-pub(crate) enum Stopped {
-    Failed(String),
-    /// For lack of space or quota.
-    Full(String),
-}
-
-pub(crate) async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), Stopped> {
-    ctx.submit_to_see(op.into(), ctx.leader_caller())
-        .await
-        .map_err(|error| Stopped::Failed(error.message))
+pub(crate) async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), BuildFailure> {
+    ctx.submit_to_see(op.into(), ctx.leader_caller()).await.map_err(|error| error.message.into())
 }
 
 /// Members that have the content come first, and then workers with much free space. Each failure tries the next one.
@@ -79,14 +71,13 @@ pub(crate) async fn have_built(
     how: Method,
     failures: u32,
     is_wanted: impl Fn(&ClusterState) -> bool,
-) -> Result<(), Stopped> {
+) -> Result<(), BuildFailure> {
     let state = &ctx.consensus().state;
     let (builder, request) = state.read(|state| {
-        check_scheme(state, scheme).map_err(|it| Stopped::Failed(it.to_string()))?;
+        check_scheme(state, scheme).map_err(|it| it.to_string())?;
         let pin = state.pins().get(root).map(SharedPin::read);
         let builder = choose_builder(ctx, state, pin.as_ref(), failures);
-        let builder =
-            builder.ok_or_else(|| Stopped::Failed("no member can build it".to_owned()))?;
+        let builder = builder.ok_or_else(|| "no member can build it".to_owned())?;
         let request = LayoutBuildRequest {
             plan: LayoutPlan {
                 is_removal: how.is_removal,
@@ -97,7 +88,7 @@ pub(crate) async fn have_built(
             max_bytes: how.max_bytes,
             reuse: how.reuse,
         };
-        Ok((builder, request))
+        Ok::<_, String>((builder, request))
     })?;
     let is_wanted = || ctx.is_leader() && state.read(&is_wanted);
     while is_wanted() {
@@ -110,15 +101,15 @@ pub(crate) async fn have_built(
                     .await
             }
         };
-        match built {
-            Err(reason) | Ok(LayoutBuilt::Failed(reason)) if is_wanted() => {
-                return Err(Stopped::Failed(format!("{builder}: {reason}")));
-            }
-            Ok(LayoutBuilt::Full(reason)) if is_wanted() => {
-                return Err(Stopped::Full(format!("{builder}: {reason}")));
-            }
+        let (limit, reason) = match built {
+            Ok(LayoutBuilt::Running) => continue,
             Ok(LayoutBuilt::Complete) => break,
-            _ => {}
+            Ok(LayoutBuilt::Failed(reason)) | Err(reason) => (None, reason),
+            Ok(LayoutBuilt::Full(reason)) => (Some(BuildLimit::Space), reason),
+            Ok(LayoutBuilt::OverQuota(reason)) => (Some(BuildLimit::Quota), reason),
+        };
+        if is_wanted() {
+            return Err(BuildFailure { limit, reason: format!("{builder}: {reason}") });
         }
     }
     Ok(())

@@ -11,7 +11,7 @@ use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{self, Layout, LayoutId, LayoutOp, Phase, Scheme};
 use ipfs_kit_core::ops::{LayoutBase, LayoutReuse};
-use ipfs_kit_core::pin::{Pin, ReplicaState};
+use ipfs_kit_core::pin::Pin;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
 use tokio::sync::{Notify, Semaphore};
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::Layouts;
 use crate::builder::run_builds;
 use crate::check::check_release;
-use crate::delegate::{Method, NEEDED_PERCENT, Stopped, commit, have_built};
+use crate::delegate::{Method, NEEDED_PERCENT, commit, have_built};
 use crate::inputs::locate_inputs;
 use crate::locate::read_lists;
 use crate::memory::Retry;
@@ -209,7 +209,7 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
         Work::Release => match check_release(ctx, root).await {
             Ok(Some(check)) => commit(ctx, LayoutOp::Release(root.clone(), check)).await,
-            checked => checked.map(drop).map_err(Stopped::Failed),
+            checked => checked.map(drop).map_err(Into::into),
         },
     };
     let Err(stopped) = result else {
@@ -218,22 +218,13 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     };
     tracing::warn!(%root, ?stopped, "the layout of a pin was not changed; retrying");
     // An attempt reads all the content up to the point where it fails, and one that does not fit fills the members.
-    let is_full = matches!(stopped, Stopped::Full(_));
-    let (failures, factor, op) = match stopped {
+    let is_full = stopped.limit.is_some();
+    let at_once = ATTEMPTS_NOTABLE.max(failures + 1);
+    let (failures, factor, op) = match is_full {
         // A writer is waiting, and the builder has already tried for a while.
-        Stopped::Full(reason) if is_commit => (
-            ATTEMPTS_NOTABLE.max(failures + 1),
-            0,
-            LayoutOp::Fail(id, format!("{}{reason}", ReplicaState::NO_SPACE)),
-        ),
-        Stopped::Full(reason) if was_full => (
-            ATTEMPTS_NOTABLE.max(failures + 1),
-            failures.min(10).pow(2),
-            LayoutOp::Discard(id, reason),
-        ),
-        Stopped::Failed(reason) | Stopped::Full(reason) => {
-            (failures + 1, failures.min(2), LayoutOp::Fail(id, reason))
-        }
+        true if is_commit => (at_once, 0, LayoutOp::Fail(id, stopped)),
+        true if was_full => (at_once, failures.min(10).pow(2), LayoutOp::Discard(id, stopped)),
+        _ => (failures + 1, failures.min(2), LayoutOp::Fail(id, stopped)),
     };
     let pause = backoff(failures, RETRY_FIRST, RETRY_MAX).max(begun.elapsed() * factor);
     let pause = if is_commit { pause.min(COMMIT_RETRY_MAX) } else { pause };

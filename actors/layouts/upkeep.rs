@@ -10,13 +10,13 @@ use ipfs_kit_actors::service::backoff;
 use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{Code, LayoutOp};
-use ipfs_kit_core::ops::LayoutReuse;
+use ipfs_kit_core::ops::{BuildFailure, LayoutReuse};
 use ipfs_kit_core::state::{ClusterState, Upkeep};
 use ipfs_kit_handlers::layouts::import::random_id;
 use tokio::time::Instant;
 
 use crate::Layouts;
-use crate::delegate::{Method, NEEDED_PERCENT, Stopped, commit, have_built};
+use crate::delegate::{Method, NEEDED_PERCENT, commit, have_built};
 use crate::memory::Retry;
 
 const PAUSE: Duration = Duration::from_secs(2);
@@ -49,7 +49,7 @@ pub(crate) async fn run_upkeep(service: &Layouts) {
             Ok(()) => (0, false),
             Err(stopped) => {
                 tracing::warn!(root = %next.root, ?stopped, "mutable files have not got a new layout; retrying");
-                (failures + 1, was_full || matches!(stopped, Stopped::Full(_)))
+                (failures + 1, was_full || stopped.limit.is_some())
             }
         };
         let at = Instant::now() + backoff(failures, PAUSE, RETRY_MAX).max(REST * begun.elapsed());
@@ -62,7 +62,7 @@ async fn prepare(
     upkeep: &Upkeep,
     failures: u32,
     was_full: bool,
-) -> Result<(), Stopped> {
+) -> Result<(), BuildFailure> {
     let (ctx, Upkeep { root, scheme, namespace, replaces }) = (&*service.ctx, upkeep);
     let state = &ctx.consensus().state;
     // Without room to move blocks, it frees only the parts that are not needed at all.

@@ -8,7 +8,7 @@ use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{Cid, NodeId};
-use crate::ops::{LayoutContent, ReplicaSize};
+use crate::ops::{BuildFailure, LayoutContent, ReplicaSize};
 
 pub mod locator;
 
@@ -53,7 +53,7 @@ pub enum LayoutOp {
     Add(LayoutId, NewGroup),
     Complete(LayoutId, LayoutContent),
     /// Records why a build has stopped.
-    Fail(LayoutId, String),
+    Fail(LayoutId, BuildFailure),
     /// Forgets why a build has stopped, or begins a successor to a layout that has lost content.
     Retry(LayoutId),
     /// Ends the replicas and layouts of a root that its claims no longer need.
@@ -65,7 +65,7 @@ pub enum LayoutOp {
     /// Gives a root's claims an automatic layout, if the pin still has this revision.
     Convert(Cid, u64, Code),
     /// As `Fail`, and frees the parts so far.
-    Discard(LayoutId, String),
+    Discard(LayoutId, BuildFailure),
 }
 
 impl LayoutOp {
@@ -88,7 +88,7 @@ impl LayoutOp {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub enum Phase {
     /// With the reason why the last attempt has stopped.
-    Building(Option<String>),
+    Building(Option<BuildFailure>),
     Complete,
     /// The claims on its parts are being removed.
     Ended,
@@ -129,7 +129,7 @@ pub struct Layout {
     /// The sum of its parts, without their replicas.
     pub bytes: u64,
     pub baseline: Option<Baseline>,
-    /// How many manifests of former roots have been taken out of `groups`.
+    /// How many manifests of former roots have been removed from `groups`.
     pub dropped: u64,
 }
 
@@ -156,6 +156,10 @@ impl Layout {
 
     pub fn is_complete(&self) -> bool {
         self.phase == Phase::Complete
+    }
+
+    pub fn failure(&self) -> Option<&BuildFailure> {
+        if let Phase::Building(failure) = &self.phase { failure.as_ref() } else { None }
     }
 
     pub fn version(&self, root: &Cid) -> Option<&Version> {

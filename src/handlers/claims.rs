@@ -20,6 +20,7 @@ use crate::here::protect_local_content;
 use crate::pins::{pin_status, pin_wait, retry_layouts};
 use crate::private::pins::own_form;
 use crate::refusals::not_leader;
+use crate::replica_wait::failure_reasons;
 use crate::{Caller, Context, failure};
 
 /// Attempts of `pin.recover`, which competes with the leader's own repairs.
@@ -245,10 +246,13 @@ async fn wait_for_minimum(
             return Ok(());
         }
         if status == PinStatusKind::Failed {
-            let message =
-                format!("the pin of {} has failed with {replicas} of {needed} replicas", pin.cid);
+            let message = format!(
+                "the pin of {} has failed with {replicas} of {needed} replicas ({})",
+                pin.cid,
+                failure_reasons(&pin)
+            );
             return Err(failure(Code::Replication, message)
-                .hint("the old pin was kept; `pin.status` shows the reasons"));
+                .hint("the old pin was kept; `pin.status` shows the progress"));
         }
         let changed = pin_wait(ctx, PinWaitRequest::after(&pin), caller).await;
         pin = changed.map_err(|error| error.after_commit(&pin.cid))?;

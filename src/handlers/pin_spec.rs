@@ -120,36 +120,49 @@ fn check_layout(
     }
 }
 
-/// Gives a claim that names no layout the one that its root has or needs.
+/// Gives a claim that names no layout the one that its root has or needs. It refuses whole replicas of parts that fit no member.
 pub(crate) fn choose_layout(
     (state, fleet): (&ClusterState, &Fleet<'_>),
     (usage, away): (&BTreeMap<NodeId, Usage>, &BTreeSet<NodeId>),
     source: Source,
     spec: &mut PinSpec,
     constraint: &Constraint,
-) {
+) -> Result<(), Failure> {
     // A recovered replica may be all that is left, whatever layouts the backup has.
-    if spec.metadata.contains_key(layout::LAYOUT_KEY)
-        || source == Source::Recovered
+    if source == Source::Recovered
         || spec.replicas_max == 0
         || direct::is_direct(&spec.metadata)
         || !state.level().has(Feature::Layouts)
     {
-        return;
+        return Ok(());
     }
     let wish =
         Scheme::new(layout::Code::NONE, (spec.replicas_min, spec.replicas_max), constraint.clone());
     let is_whole =
         |pin: Pin| !direct::is_shallow(&pin.spec.metadata) && pin.pinned_on().next().is_some();
-    let is_too_large = state.dag_bytes(&spec.cid).max(spec.size_bytes).is_some_and(|bytes| {
-        bytes > SPREAD_BYTES_MIN
-            && !state.pins().get(&spec.cid).is_some_and(|it| is_whole(it.read()))
-            && fit(state, fleet, &wish, bytes, |node| Some(usage.get(&node)?.max_bytes))
-                == Fit::Spread
+    let bytes = state.dag_bytes(&spec.cid).max(spec.size_bytes).filter(|it| {
+        *it > SPREAD_BYTES_MIN && !state.pins().get(&spec.cid).is_some_and(|it| is_whole(it.read()))
     });
-    if let Some(code) = state.automatic_code(&spec.cid, &wish, away, is_too_large) {
-        spec.metadata.insert(layout::AUTO_KEY.to_owned(), code.to_string());
+    let room = |node| Some(usage.get(&node)?.max_bytes);
+    let fits = bytes.map_or(Fit::Whole, |bytes| fit(state, fleet, &wish, bytes, room));
+    let is_split =
+        || state.pins().get(&spec.cid).is_some_and(|it| layout::is_split(&it.read().spec.metadata));
+    match spec.metadata.get(layout::LAYOUT_KEY) {
+        Some(asked) if asked == layout::WHOLE && fits != Fit::Whole && is_split() => {
+            let message = format!(
+                "too few members are large enough for a whole replica of {}",
+                spec.cid.public()
+            );
+            return Err(failure(Code::Full, message)
+                .hint("nothing was changed; ask for a spread pin, or add larger workers"));
+        }
+        Some(_) => {}
+        None => {
+            let code = state.automatic_code(&spec.cid, &wish, away, fits == Fit::Spread);
+            spec.metadata.extend(code.map(|it| (layout::AUTO_KEY.to_owned(), it.to_string())));
+        }
     }
+    Ok(())
 }
 
 pub(crate) fn shortage_failure(shortage: Shortage) -> Failure {

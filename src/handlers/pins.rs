@@ -129,7 +129,7 @@ pub fn plan_upsert(
     let mut request = with_remotes(state, request, owner)?;
     let (source, replaces) = (request.source, request.replaces.take());
     let (mut spec, constraint) = wanted(ctx, request, state, now_ms)?;
-    choose_layout((state, fleet), (&avoid.usage, &avoid.away), source, &mut spec, &constraint);
+    choose_layout((state, fleet), (&avoid.usage, &avoid.away), source, &mut spec, &constraint)?;
     check_leecher_limits(state, leecher, &spec)?;
     Ok(Upsert { source, claim: place(state, fleet, spec, constraint, avoid)?, replaces })
 }

@@ -6,7 +6,7 @@ use ipfs_kit_actors::api::{AddEvent, Failure};
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, CidRequest, PinInfo, PinStatusKind, PinWaitRequest};
+use ipfs_kit_core::ops::{self, BuildLimit, CidRequest, PinInfo, PinStatusKind, PinWaitRequest};
 use ipfs_kit_core::pin::ReplicaState;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -77,7 +77,7 @@ pub(crate) async fn wait_for_copies(
             return Ok(pin);
         }
         if status == PinStatusKind::Failed {
-            return Err(replication_failure(&pin));
+            return Err(replication_failure(&pin, claim.owner));
         }
         let known = PinWaitRequest::after(&pin);
         let changed = tokio::select! {
@@ -102,29 +102,41 @@ pub(crate) async fn wait_for_copies(
     }
 }
 
-fn replication_failure(pin: &PinInfo) -> Failure {
-    if let Some(reason) = pin.layouts.iter().find_map(|it| it.error.as_ref()) {
-        return failure(
-            Code::Replication,
-            format!("the pin is committed, but its parts could not be made ({reason})"),
-        )
-        .hint("the cluster keeps retrying at a low rate; `pin.status` shows the progress");
-    }
-    let reasons: Vec<String> = pin
-        .replicas
-        .iter()
-        .filter_map(|replica| match &replica.state {
-            ReplicaState::Failed { reason } => Some(format!("{}: {reason}", replica.node)),
-            _ => None,
-        })
-        .collect();
-    let message = format!(
-        "the pin is committed, but replication failed on the remaining holders; {} of {} \
-         replicas exist ({})",
-        pin.durable_copies(),
-        pin.replicas_min,
-        reasons.join("; ")
-    );
+/// Why a pin has failed: what has stopped its layout, or else its holders.
+pub(crate) fn failure_reasons(pin: &PinInfo) -> String {
+    let of_holders = pin.replicas.iter().filter_map(|replica| match &replica.state {
+        ReplicaState::Failed { reason } => Some(format!("{}: {reason}", replica.node)),
+        _ => None,
+    });
+    let of_layout = pin.layouts.iter().find_map(|it| it.error.clone());
+    of_layout.unwrap_or_else(|| Vec::from_iter(of_holders).join("; "))
+}
+
+fn replication_failure(pin: &PinInfo, owner: Owner) -> Failure {
+    let reasons = failure_reasons(pin);
+    let message = match pin.layouts.iter().find(|it| it.error.is_some()) {
+        // The root is only staged, and nobody retries it.
+        Some(layout) if owner == Owner::Files => {
+            let (code, hint) = match layout.exceeded {
+                Some(BuildLimit::Quota) => (Code::Quota, "remove files, or ask for a larger quota"),
+                Some(BuildLimit::Space) => (
+                    Code::Full,
+                    "add workers, or remove files, whose space is free within 10 minutes",
+                ),
+                None => (Code::Unavailable, "`status` shows whether the workers are up"),
+            };
+            let root = pin.cid.public();
+            return failure(code, format!("the new root {root} could not be stored ({reasons})"))
+                .hint(format!("nothing was changed; {hint}"));
+        }
+        Some(_) => format!("the pin is committed, but its parts could not be made ({reasons})"),
+        None => format!(
+            "the pin is committed, but replication failed on the remaining holders; {} of {} \
+             replicas exist ({reasons})",
+            pin.durable_copies(),
+            pin.replicas_min,
+        ),
+    };
     failure(Code::Replication, message)
         .hint("the cluster keeps retrying at a low rate; `pin.status` shows the progress")
 }

@@ -113,10 +113,11 @@ pub use keys::{
     KeyRenamed, KeyRequest,
 };
 pub use layouts::{
-    DamagePage, DamagedPath, LayoutBase, LayoutBeginRequest, LayoutBuildRequest, LayoutBuilt,
-    LayoutContent, LayoutManifest, LayoutPlan, LayoutRecoverRequest, LayoutReuse, LayoutStep,
-    LayoutStepRequest, LayoutStepped, OfferedPart, PartHolders, PartLocateRequest, PartLocations,
-    PartOfferRequest, PartPlace, PartsOffered, PinDamageRequest, ReusablePart,
+    BuildFailure, BuildLimit, DamagePage, DamagedPath, LayoutBase, LayoutBeginRequest,
+    LayoutBuildRequest, LayoutBuilt, LayoutContent, LayoutManifest, LayoutPlan,
+    LayoutRecoverRequest, LayoutReuse, LayoutStep, LayoutStepRequest, LayoutStepped, OfferedPart,
+    PartHolders, PartLocateRequest, PartLocations, PartOfferRequest, PartPlace, PartsOffered,
+    PinDamageRequest, ReusablePart,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{

@@ -154,6 +154,8 @@ def what_fits_no_worker_is_spread(network):
     for _ in range(2):
         cid = master.add(file, "--replicas", 2)
         cluster.wait_for_layout(cid, "spread", 1)
+    assert "large enough for a whole replica" in master.error("pin", "set", cid, "--whole")
+    assert cluster.pin(cid)["split"]
     master.run("pin", "rm", cid)
     assert_stored(cluster, 0, 0)
 
@@ -192,6 +194,22 @@ def a_build_that_does_not_fit_frees_its_parts(network):
     cluster.master.run("pin", "add", cid, "--erasure", "2+1", "--origin", kubo.address())
     wait_for("the pin fails", lambda: cluster.pin(cid)["status"] == "failed", 300, 0.5)
     assert [it["parts"] for it in cluster.pin(cid)["layouts"]] == [0]
+
+
+def a_build_stops_at_its_owners_quota(network):
+    cluster, kubo, token = Cluster(network, 3, 64 * MIB), network.kubo(), network.path()
+    master, large, alice = cluster.master, network.file(12 * MIB), ("--token-file", token)
+    master.call("user.add", name="alice", quota={"bytes": 4 * MIB})
+    token.write_text(master.call("api.token.create", name="a", user="alice", scopes=["pin", "files"])["token"])
+    assert "E_QUOTA" in master.error(*alice, "add", large, "--spread")
+    old, new = master.text(*alice, "-q", "add", network.file(MIB), "--spread"), kubo.add(large)
+    master.run("swarm", "connect", kubo.address())
+    for worker in cluster.workers:
+        worker.run("swarm", "connect", kubo.address())
+    error = master.error(*alice, "pin", "update", old, new)
+    assert "larger than the quota" in error, error
+    assert [(it["exceeded"], it["parts"]) for it in cluster.pin(new)["layouts"]] == [("quota", 0)]
+    assert cluster.pin(old)["status"] == "pinned"
 
 
 def tasks_run_where_their_part_is(network):
@@ -276,6 +294,40 @@ def a_root_without_its_parts_is_not_recovered_as_healthy(network):
     assert {it["cid"] for it in cluster.master.json("pin", "ls") + waiting} >= set(held)
 
 
+def parts_whose_list_is_missing_are_kept_until_it_returns(network):
+    """It waits the 5 minutes after which parts become pins of their own."""
+    cluster, backup = Cluster(network, 0, 64 * MIB, timeout="1s"), network.path()
+    cluster.master.run("cluster", "backup", backup)
+    early, *late = [cluster.add_worker() for _ in range(4)]
+    roots = [cluster.master.add(network.file(2 * MIB), "--spread", "--replicas", 1) for _ in range(16)]
+    digests = {cid: digest_of_output(cluster.master, "cat", cid) for cid in roots}
+    cluster.stored_bytes()
+    before = cluster.stored_bytes(nodes=[early])
+    for worker in late:
+        worker.kill()
+    cluster.workers = [early]
+    cluster.restore(backup)
+    wait_for("the worker has offered everything", lambda: not early.call("pin.local.ls")["items"], 420, 5)
+    listed = cluster.master.json("pin", "ls")
+    assert {it["cid"] for it in listed} - set(roots), "no part has become a pin"
+    for pin in listed:
+        if pin["cid"] in roots and pin["status"] == "pinned":
+            assert digest_of_output(cluster.master, "cat", pin["cid"]) == digests[pin["cid"]]
+    assert cluster.stored_bytes(nodes=[early]) >= before
+
+    for worker in late:
+        cluster.rejoin(worker)
+    cluster.workers += late
+    wait_for("all are listed", lambda: {it["cid"] for it in cluster.master.json("pin", "ls")} >= set(roots))
+    for cid in roots:
+        cluster.wait_for_layout(cid, "spread", 0)
+    for pin in cluster.master.json("pin", "ls"):
+        if pin["cid"] not in roots:
+            cluster.master.run("pin", "rm", pin["cid"])
+    cluster.stored_bytes()
+    assert {cid: digest_of_output(cluster.master, "cat", cid) for cid in roots} == digests
+
+
 def a_car_and_a_change_of_privacy_stream_through_a_small_node(network):
     (cluster, file, digest), plain, car = small_cluster(network), network.own(), network.path()
     master, cid = cluster.master, plain.add(file)
@@ -316,6 +368,8 @@ CASES = [
     what_fits_no_worker_is_spread,
     large_pins_are_coded_once_they_have_settled,
     a_build_that_does_not_fit_frees_its_parts,
+    a_build_stops_at_its_owners_quota,
+    parts_whose_list_is_missing_are_kept_until_it_returns,
     a_backup_that_lacks_a_pin_is_restored,
     a_root_without_its_parts_is_not_recovered_as_healthy,
     a_car_and_a_change_of_privacy_stream_through_a_small_node,

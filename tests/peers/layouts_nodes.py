@@ -75,8 +75,11 @@ class Cluster:
         self.master.run("cluster", "restore", backup)
         self.master.up()
         for worker in self.workers:
-            worker.run("cluster", "rejoin", "--join", self.master.text("-q", "cluster", "token", "create"))
-            wait_for("the worker returns", worker.up().has_joined)
+            self.rejoin(worker)
+
+    def rejoin(self, worker: OwnPeer) -> None:
+        worker.run("cluster", "rejoin", "--join", self.master.text("-q", "cluster", "token", "create"))
+        wait_for("the worker returns", worker.up().has_joined)
 
     def add_worker(self) -> OwnPeer:
         self.workers.append(self.start(f"w{next(self.numbers)}", *self.master.join_options("worker")))

@@ -70,6 +70,11 @@ impl Locator {
         true
     }
 
+    #[cfg(test)]
+    pub(crate) fn entries(&self) -> usize {
+        self.blocks.len()
+    }
+
     pub fn lists(&self, group: u32) -> Option<&[Cid]> {
         self.groups.get(&group).map(Vec::as_slice)
     }

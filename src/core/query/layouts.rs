@@ -134,7 +134,8 @@ pub(super) fn infos(state: &ClusterState, away: &BTreeSet<NodeId>, root: &Cid) -
         lacking_parts: if state.is_intact(id, away) { 0 } else { state.lacking_parts(layout) },
         lost_parts: if state.is_intact(id, away) { 0 } else { state.lost_parts(layout) },
         tolerates: layout.is_complete().then(|| state.tolerance(layout, away)).flatten(),
-        error: if let Phase::Building(error) = &layout.phase { error.clone() } else { None },
+        error: layout.failure().map(|it| it.reason.clone()),
+        exceeded: layout.failure().and_then(|it| it.limit),
     };
     let mut infos =
         Vec::from_iter(state.layouts().of(root).take(crate::limits::CLAIMS_SHOWN_MAX).map(info));

@@ -19,7 +19,7 @@ use crate::layout::{
 };
 use crate::level::Feature;
 use crate::limits;
-use crate::ops::{LayoutContent, PinnedRoot, ReplicaSize};
+use crate::ops::{BuildFailure, LayoutContent, PinnedRoot, ReplicaSize};
 use crate::pin::network::PUBLIC_KEY;
 use crate::pin::{ContentKind, Pin, PinSpec, ReplicaState, SharedPin};
 use crate::records::{TableId, Write};
@@ -143,6 +143,13 @@ impl ClusterState {
         }
     }
 
+    /// A leader from before layouts has committed requests for one as plain metadata.
+    pub(super) fn begin_requested_layouts(&mut self, out: &mut Vec<Change>) {
+        let is_asking = |root: &Cid| !self.schemes_of(root).is_empty();
+        self.layouts.touched = self.pins.keys().filter(is_asking).collect();
+        self.follow_claims(out);
+    }
+
     /// After each command: gives every scheme that a claim wants a layout, and ends those that keep nothing.
     pub(super) fn follow_claims(&mut self, out: &mut Vec<Change>) {
         while let Some(root) = self.layouts.touched.pop_first() {
@@ -203,11 +210,11 @@ impl ClusterState {
         Ok(root.map(|root| self.begin_layout(&root, &scheme)))
     }
 
-    fn fail_layout(&mut self, id: LayoutId, reason: &str) {
+    fn fail_layout(&mut self, id: LayoutId, BuildFailure { limit, reason }: &BuildFailure) {
         let reason = &reason[..reason.floor_char_boundary(2 * limits::REASON_LEN_BYTES_MAX)];
         self.layouts.edit(id, |it| {
             if let Phase::Building(error) = &mut it.phase {
-                *error = Some(reason.to_owned());
+                *error = Some(BuildFailure { limit: *limit, reason: reason.to_owned() });
             }
         });
     }
@@ -356,8 +363,7 @@ impl ClusterState {
 
     /// Whether [`LayoutOp::Retry`] would change anything.
     pub fn may_retry(&self, id: LayoutId) -> bool {
-        self.layouts.get(id).is_some_and(|it| matches!(it.phase, Phase::Building(Some(_))))
-            || self.needs_rebuild(id)
+        self.layouts.get(id).is_some_and(|it| it.failure().is_some()) || self.needs_rebuild(id)
     }
 
     /// Whether a layout that claims want has lost content or its manifest, and has no successor. An extended one is compacted instead.

@@ -16,12 +16,17 @@ use crate::table::{self, Row, Scope};
 impl ClusterState {
     pub(super) fn set(&mut self, setting: Setting, out: &mut Vec<Change>) -> Executed {
         self.emit_setting(&setting);
-        let had_index = self.level().has(Feature::Index);
+        let before = self.level();
         let (rows, hash) = (&mut self.settings, &mut self.hash);
         let edit = table::Edit::make(rows, hash, setting.key(), Some(setting));
         out.extend(edit.map(Box::new).map(Change::Setting));
-        if !had_index && self.level().has(Feature::Index) {
+        let after = self.level();
+        let is_new = |feature| !before.has(feature) && after.has(feature);
+        if is_new(Feature::Index) {
             self.versions.reset(self.index);
+        }
+        if is_new(Feature::Layouts) {
+            self.begin_requested_layouts(out);
         }
         self.done()
     }

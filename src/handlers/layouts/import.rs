@@ -37,21 +37,22 @@ pub fn random_id(ctx: &Context) -> LayoutId {
     LayoutId::random(random)
 }
 
+async fn begin(
+    ctx: &Context,
+    (code, constraint): (layout::Code, Constraint),
+    (replicas_min, replicas_max): (Option<u16>, Option<u16>),
+    size_bytes: Option<u64>,
+) -> Result<LayoutPlan, Failure> {
+    let (id, ttl_ms) = (random_id(ctx), ttl_ms(ctx));
+    let request =
+        LayoutBeginRequest { id, code, replicas_min, replicas_max, constraint, ttl_ms, size_bytes };
+    ctx.ask::<ops::LayoutBegin>(request).await
+}
+
 /// Begins an import for a pinned DAG.
 pub async fn begin_import(ctx: &Context, scheme: Scheme) -> Result<LayoutPlan, Failure> {
     let Scheme { code, replicas: (min, max), constraint } = scheme;
-    let (id, ttl_ms, replicas_min, replicas_max) =
-        (random_id(ctx), ttl_ms(ctx), Some(min), Some(max));
-    let request = LayoutBeginRequest {
-        id,
-        code,
-        replicas_min,
-        replicas_max,
-        constraint,
-        ttl_ms,
-        size_bytes: None,
-    };
-    ctx.ask::<ops::LayoutBegin>(request).await
+    begin(ctx, (code, constraint), (Some(min), Some(max)), None).await
 }
 
 /// What the claim on imported content will ask for.
@@ -71,13 +72,7 @@ pub(crate) async fn begin_layout(
     ctx: &Context,
     wish: LayoutWish<'_>,
 ) -> Result<Option<LayoutPlan>, Failure> {
-    let LayoutWish {
-        replicas: (replicas_min, replicas_max),
-        size_bytes,
-        is_split,
-        metadata,
-        constraint,
-    } = wish;
+    let LayoutWish { replicas, size_bytes, is_split, metadata, constraint } = wish;
     let is_too_large = |bytes: &u64| {
         !metadata.contains_key(LAYOUT_KEY)
             && ctx.blocks.stat().is_ok_and(|it| {
@@ -87,18 +82,15 @@ pub(crate) async fn begin_layout(
     };
     let (asked, size_bytes) =
         (metadata.get(LAYOUT_KEY).and_then(|it| it.parse().ok()), size_bytes.filter(is_too_large));
-    let is_kept = replicas_max.or(replicas_min) != Some(0);
+    let is_kept = replicas.1.or(replicas.0) != Some(0);
     let code = asked.or(size_bytes.map(|_| layout::Code::NONE));
     let Some(code) =
         code.filter(|_| is_kept && ctx.standalone.is_none() && ctx.is_trusted(ctx.local_caller()))
     else {
         return Ok(None);
     };
-    let (id, constraint, ttl_ms) = (random_id(ctx), constraint.clone(), ttl_ms(ctx));
     let size_bytes = size_bytes.filter(|_| asked.is_none());
-    let request =
-        LayoutBeginRequest { id, code, replicas_min, replicas_max, constraint, ttl_ms, size_bytes };
-    match ctx.ask::<ops::LayoutBegin>(request).await {
+    match begin(ctx, (code, constraint.clone()), replicas, size_bytes).await {
         // It may still fit here, if many of its blocks are equal.
         Err(_) if asked.is_none() => Ok(None),
         plan => plan.map(Some),

@@ -150,10 +150,9 @@ pub(super) fn list_of(part: &Part) -> Result<(Cid, u64), ipfs_kit_parts::Error> 
     part.list().map(|list| (list.cid.into(), part.len_bytes() + list.data.len() as u64))
 }
 
-/// Whether a build has failed for lack of space or quota.
+/// Whether a build has failed for lack of space.
 pub fn is_full(error: &Failure) -> bool {
-    error.code == Code::Quota
-        || error.code == Code::Full
+    error.code == Code::Full
         || error.code == Code::Replication && error.message.contains("out of space")
 }
 

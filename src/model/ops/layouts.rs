@@ -183,8 +183,50 @@ pub enum LayoutBuilt {
     Running,
     Complete,
     Failed(String),
-    /// It has failed for lack of space or quota.
+    /// It has failed for lack of space.
     Full(String),
+    OverQuota(String),
+}
+
+/// Why a build has stopped. Like the failure of a replica, it is stored as text with a prefix.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub struct BuildFailure {
+    pub limit: Option<BuildLimit>,
+    pub reason: String,
+}
+
+impl From<String> for BuildFailure {
+    fn from(text: String) -> Self {
+        let limits = [BuildLimit::Space, BuildLimit::Quota];
+        let limit = limits.into_iter().find(|it| text.starts_with(it.prefix()));
+        Self { limit, reason: text[limit.map_or(0, |it| it.prefix().len())..].to_owned() }
+    }
+}
+
+impl From<BuildFailure> for String {
+    fn from(BuildFailure { limit, reason }: BuildFailure) -> Self {
+        format!("{}{reason}", limit.map_or("", BuildLimit::prefix))
+    }
+}
+
+/// What content has exceeded.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum BuildLimit {
+    /// The members' free space.
+    Space,
+    /// Its owner's quota.
+    Quota,
+}
+
+impl BuildLimit {
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Space => crate::pin::ReplicaState::NO_SPACE,
+            Self::Quota => "over quota: ",
+        }
+    }
 }
 
 /// Blocks to find in parts.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::later;
+use super::layouts::BuildLimit;
 use super::remotes::RemoteCopyInfo;
 use crate::claim::{ClaimId, Filter, Owner, Source};
 use crate::constraint::Constraint;
@@ -110,6 +111,9 @@ pub struct LayoutInfo {
     pub tolerates: Option<u16>,
     /// Why it has failed.
     pub error: Option<String>,
+    /// The limit that the content has exceeded, if that is why.
+    #[serde(default)]
+    pub exceeded: Option<BuildLimit>,
     /// Whether no claim wants it, and it is kept only until what replaces it is complete.
     pub replaced: bool,
 }

@@ -73,6 +73,7 @@ fn current() -> Samples {
         member::RaftStanding,
         member::Role,
         ops::Ack,
+        ops::BuildLimit,
         ops::FetchSource,
         ops::HealthLevel,
         ops::KeyFormat,

@@ -5,12 +5,14 @@ use crate::command::{Op, Outcome};
 use crate::constraint::Constraint;
 use crate::fixture::{World, cid, pin_spec, spec};
 use crate::invariant;
+use crate::layout::locator::Locator;
 use crate::layout::{Check, LAYOUT_KEY};
 use crate::level::Level;
 use crate::member::{Liveness, MemberSpec, Role};
-use crate::ops::OfferedPart;
+use crate::ops::{BuildLimit, OfferedPart, PartPlace};
 use crate::pin::ReplicaReport;
 use crate::remote::evidence::CHECK_TTL_MS;
+use crate::remote::locator::BlockKey;
 use crate::setting::Setting;
 
 /// The lists of a group, and their holders.
@@ -197,12 +199,14 @@ fn a_new_claim_shares_an_automatic_layout_only_while_that_is_as_safe_as_its_repl
 #[test]
 fn a_discarded_build_keeps_its_reason_and_no_part() {
     let (mut world, id) = converting();
-    assert!(is_accepted(&mut world, LayoutOp::Discard(id, "full".into())));
+    let full = BuildFailure { limit: Some(BuildLimit::Space), reason: "full".into() };
+    assert_eq!(BuildFailure::from(String::from(full.clone())), full);
+    assert!(is_accepted(&mut world, LayoutOp::Discard(id, full.clone())));
     world.run_at(1_000, Op::Expire);
     let phases = Vec::from_iter(world.state.layouts().iter().map(|it| it.1.phase.clone()));
-    assert_eq!((phases, world.state.pins().len()), (vec![Phase::Building(Some("full".into()))], 1));
+    assert_eq!((phases, world.state.pins().len()), (vec![Phase::Building(Some(full.clone()))], 1));
     let (mut world, id) = complete();
-    assert!(!is_accepted(&mut world, LayoutOp::Discard(id, "late".into())));
+    assert!(!is_accepted(&mut world, LayoutOp::Discard(id, full)));
 }
 
 #[test]
@@ -273,4 +277,38 @@ fn an_import_that_nobody_claims_ends_at_its_deadline() {
     world.run_at(6_000, Op::Expire);
     assert_eq!(world.state.claim_count(&cid(11)), 1, "the other layout keeps the part");
     assert!(!is_accepted(&mut world, LayoutOp::Renew(id, 5_000)));
+}
+
+#[test]
+fn a_request_from_before_the_upgrade_gets_its_layout() {
+    let mut world = World::with_workers(3);
+    world.run(Op::Set { setting: Setting::Level(serde_json::from_str("16").unwrap()) });
+    claim(&mut world, "a", Some("spread"));
+    report_root(&mut world);
+    assert!(world.state.layouts().is_empty());
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert_eq!(invariant::check_state(&world.state), []);
+    assert_eq!((world.state.layouts().of(&root()).count(), is_split(&world)), (1, false));
+}
+
+#[test]
+fn the_locator_frees_the_entries_of_an_ended_layout() {
+    let (mut world, _) = complete();
+    let (mut locator, block) = (Locator::default(), cid(99).to_cid());
+    let follow = |locator: &mut Locator, world: &World| {
+        locator.follow(world.state.layouts(), |it| world.state.pins().contains_key(it));
+    };
+    follow(&mut locator, &world);
+    let place = PartPlace(locator.unread[0], 0, 0);
+    locator.insert([(BlockKey::of(&block), place)]);
+    assert_eq!((Vec::from_iter(locator.find(&block)), locator.purge()), (vec![place], false));
+
+    claim(&mut world, "a", None);
+    let fresh = check(&world);
+    assert!(releases(&mut world, fresh));
+    world.run_at(1_000, Op::Expire);
+    follow(&mut locator, &world);
+    assert_eq!((locator.find(&block).count(), locator.entries()), (0, 1));
+    while locator.purge() {}
+    assert_eq!(locator.entries(), 0);
 }

@@ -1,6 +1,6 @@
 //! The roots of a layout. The versions of mutable files share one, to which each commit adds the parts with its new blocks.
 //!
-//! Content is never taken out of a layout, so whatever an earlier root has relied on is there as long as the layout is.
+//! Content is never removed from a layout, so whatever an earlier root has relied on is there as long as the layout is.
 
 use std::collections::BTreeSet;
 
