@@ -56,7 +56,13 @@ need_nodejs() { # MAJOR_VERSION: installs Node.js unless the one on the PATH is 
   PATH=${path%/node}:$PATH
 }
 
-find_chromium() { command -v chromium || command -v chromium-browser || skip "Chromium is not installed"; }
+# Prints its path. As root, it installs the Debian package if needed.
+find_chromium() {
+  command -v chromium || command -v chromium-browser || {
+    ((EUID == 0)) && apt-get update --quiet=2 >&2 &&
+      apt-get install --quiet=2 --no-install-recommends -o DPkg::Lock::Timeout=300 chromium >&2 && command -v chromium
+  } || skip "Chromium is not installed"
+}
 
 # Makes the cases run in a network namespace that has only loopback.
 need_network_namespace() {

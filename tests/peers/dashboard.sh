@@ -11,10 +11,6 @@
 # Run as root, it installs the Debian package chromium if that is missing.
 source "$(dirname "$0")/../harness/lib.sh"
 
-if ! (find_chromium) &>/dev/null && ((EUID == 0)) && command -v apt-get >/dev/null; then
-  { apt-get update --quiet=2 && apt-get install --quiet=2 --no-install-recommends -o DPkg::Lock::Timeout=300 chromium; } ||
-    skip "apt could not install chromium"
-fi
 chromium=$(find_chromium)
 need_peer --axe axe-core
 run_cases --chromium "$chromium" "$@"
