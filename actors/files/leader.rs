@@ -11,7 +11,7 @@ use ipfs_kit_core::command::{FilesSwap, Op, PlacedClaim, PushedWrite};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY, Revision, STAGED_MS};
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::layout::is_split;
+use ipfs_kit_core::layout::{LayoutOp, is_split};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Member};
 use ipfs_kit_core::ops::{
@@ -208,6 +208,14 @@ impl Handles<ops::FilesStage, Caller> for Files {
             state.read(|state| place_root(&self.ctx, state, request, now_ms, &avoid, leecher))?;
         claim.placed.spec.origin = Some(self.ctx.standing(caller)?.0);
         self.ctx.submit_to_see(Op::StageFiles { owner, claim: Box::new(claim) }, caller).await?;
+        let failed = state
+            .read(|state| state.layouts().of(&root).find_map(|(id, it)| it.failure().map(|_| id)));
+        if let Some(id) = failed {
+            // The failure was that of an earlier write. The pin's status shows if this has failed.
+            drop(
+                self.ctx.submit_to_see(LayoutOp::Retry(id).into(), self.ctx.leader_caller()).await,
+            );
+        }
         let away = self.ctx.away();
         let pin = state.read(|state| {
             state.pins().get(&root).map(|pin| query::pin_info(state, &away, &pin.read()))

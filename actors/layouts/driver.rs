@@ -37,6 +37,8 @@ const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 /// A staged root that nobody waits for expires soon.
 const COMMIT_RETRY_MAX: Duration = Duration::from_secs(4);
+/// What a removal may store whatever its stated size, for the directories that it changes.
+const REMOVAL_BYTES: u64 = 16 << 20;
 /// Between two scans that changes of the layouts cause.
 const SCAN_PAUSE: Duration = Duration::from_millis(100);
 
@@ -198,11 +200,11 @@ async fn attempt(service: &Layouts, id: LayoutId) {
             let how = ctx.consensus().state.read(|state| {
                 let (reuse, is_removal) =
                     (reuse_for(service, state, root, scheme), state.is_removal(root));
-                Method {
-                    reuse,
-                    max_bytes: largest_quota(state, root).filter(|_| !is_removal),
-                    is_removal,
-                }
+                // A user above the quota can still remove files.
+                let least = REMOVAL_BYTES.max(state.dag_bytes(root).unwrap_or(0));
+                let max_bytes = largest_quota(state, root)
+                    .map(|it| if is_removal { it.max(least) } else { it });
+                Method { reuse, max_bytes, is_removal }
             });
             have_built(ctx, (id, scheme), root, how, failures, is_wanted).await
         }
@@ -227,7 +229,12 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         _ => (failures + 1, failures.min(2), LayoutOp::Fail(id, stopped)),
     };
     let pause = backoff(failures, RETRY_FIRST, RETRY_MAX).max(begun.elapsed() * factor);
-    let pause = if is_commit { pause.min(COMMIT_RETRY_MAX) } else { pause };
+    let pause = match (is_commit, is_full) {
+        // It would fill the members again for nobody. A writer that returns resets it.
+        (true, true) => RETRY_MAX,
+        (true, false) => pause.min(COMMIT_RETRY_MAX),
+        (false, _) => pause,
+    };
     service.retries.write(|all| {
         all.insert(
             key,

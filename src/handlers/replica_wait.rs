@@ -115,7 +115,7 @@ pub(crate) fn failure_reasons(pin: &PinInfo) -> String {
 fn replication_failure(pin: &PinInfo, owner: Owner) -> Failure {
     let reasons = failure_reasons(pin);
     let message = match pin.layouts.iter().find(|it| it.error.is_some()) {
-        // The root is only staged, and nobody retries it.
+        // The root is only staged, so it expires.
         Some(layout) if owner == Owner::Files => {
             let (code, hint) = match layout.exceeded {
                 Some(BuildLimit::Quota) => (Code::Quota, "remove files, or ask for a larger quota"),

@@ -91,11 +91,15 @@ def two_writers_pass_the_size_of_a_worker_and_then_fill_all(network):
     assert files.is_spread()
     for number in range(20):
         cluster.stored_bytes()
-        done = master.execute("files", "write", "--create", f"/{number}", network.file(12 * MIB))
+        write = "files", "write", "--create", f"/{number}", network.file(12 * MIB)
+        done = master.execute(*write)
         if done.returncode:
             break
     assert b"E_FULL" in done.stderr and b"add workers" in done.stderr, done.stderr
     files.check()
+    for _ in range(2):
+        cluster.add_worker()
+    master.run(*write)
 
 
 def spread_files_are_compacted_while_they_are_written(network):

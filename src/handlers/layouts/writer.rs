@@ -220,7 +220,10 @@ impl Writer<'_> {
 
     /// Claims parts that have their replicas already.
     pub async fn keep(self, parts: Vec<(Cid, u64)>) -> Result<(), Failure> {
-        let add = move |part| self.step(LayoutStep::Add(self.plan.part_bytes_max, vec![part]));
+        let plan = &LayoutPlan { is_removal: false, ..self.plan.clone() };
+        let add = move |part| {
+            Writer { plan, ..self }.step(LayoutStep::Add(plan.part_bytes_max, vec![part]))
+        };
         let added = stream::iter(parts).map(add).buffer_unordered(KEPT_AT_ONCE);
         let added: BoxFuture<'_, Result<(), Failure>> = Box::pin(added.map_ok(drop).try_collect());
         added.await

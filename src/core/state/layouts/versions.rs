@@ -5,11 +5,13 @@
 use std::collections::BTreeSet;
 
 use super::{conflict, part_claim};
-use crate::claim::Owner;
+use crate::claim::{Claim, Owner};
 use crate::cluster::delta::Change;
 use crate::command::Refusal;
 use crate::id::{Cid, NodeId};
-use crate::layout::{Baseline, Layout, LayoutId, PARTS_MAX, Phase, PlacedPart, Version};
+use crate::layout::{
+    Baseline, Layout, LayoutId, PARTS_MAX, Phase, PlacedPart, REMOVAL_KEY, Version,
+};
 use crate::ops::LayoutContent;
 use crate::pin::{Pin, SharedPin};
 use crate::state::ClusterState;
@@ -51,7 +53,10 @@ impl ClusterState {
         let keeper = base.unwrap_or(id);
         let is_repeated = self.layouts.get(keeper).is_some_and(|it| it.version(root).is_some());
         if !is_repeated {
-            base.iter().for_each(|base| self.extend(*base, id, out));
+            match base {
+                Some(base) => self.extend(*base, id, out),
+                None => self.unmark_removals(id, out),
+            }
             self.layouts.edit(keeper, |it| {
                 it.phase = Phase::Complete;
                 it.roots.insert(
@@ -71,6 +76,21 @@ impl ClusterState {
         // The planner and those who wait hear of it by the pin's revision.
         if let Some(pin) = self.pins.get(root).map(SharedPin::read) {
             self.put_pin(root, Some(Pin { revision: self.index, ..pin }), out);
+        }
+    }
+
+    /// Repairs and moves of these parts must leave the holders' reserves to later removals.
+    fn unmark_removals(&mut self, id: LayoutId, out: &mut Vec<Change>) {
+        let name = id.claim_name();
+        let is_marked = |it: &Claim| it.name == name && it.metadata.contains_key(REMOVAL_KEY);
+        let parts = self.layouts.get(id).into_iter().flat_map(Layout::parts);
+        let marked = parts.filter(|part| self.with_claims(part, |all| all.iter().any(is_marked)));
+        for part in Vec::from_iter(marked.cloned()) {
+            self.edit_claims(&part, out, |claim| {
+                if is_marked(claim) {
+                    claim.metadata.remove(REMOVAL_KEY);
+                }
+            });
         }
     }
 
