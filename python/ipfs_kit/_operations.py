@@ -119,7 +119,8 @@ class Operations:
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
         :return: A result with ``blocks``, ``bytes``, ``claims_beside``, ``copies``, ``directories``, ``dropped``,
-            ``files``, ``index``, ``needed``, ``private``, ``root``, ``skipped``, ``symlinks``, ``unverified``.
+            ``files``, ``index``, ``layout``, ``needed``, ``private``, ``root``, ``skipped``, ``symlinks``,
+            ``unverified``.
         """
 
     @forwarded

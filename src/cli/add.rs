@@ -14,12 +14,12 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{AddEvent, AddOptions, Added, Nothing, StoreStat};
 use ipfs_kit_core::replicas::groups::SPREAD_BYTES_MIN;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::args::{AckArg, AddArgs};
 use super::error::{CliError, Done, Halt, VerbResult};
 use super::ignored;
-use super::output::{Column, Format, Show};
+use super::output::{Column, Format, Show, text};
 use super::pin::metadata_of_upload;
 use super::pin::remotes::upload_note;
 use super::remote::watch::Watch;
@@ -33,8 +33,15 @@ static FIELDS: &[Column] = &[
     Column::text("FOLDERS", "/directories"),
     Column::text("LINKS", "/symlinks"),
     Column::shown("SIZE", "/bytes", Show::Size),
-    Column::text("COPIES", "/copies"),
+    COPIES,
 ];
+
+/// Content in parts has its code instead, as in `pin ls`.
+pub(super) const COPIES: Column = Column::shown("COPIES", "/copies", Show::Custom(copies));
+
+fn copies(row: &Value) -> String {
+    text(row.get("layout").unwrap_or(&row["copies"]))
+}
 
 /// What becomes of content that is stored without a pin.
 pub(super) const NOT_PINNED: &str =

@@ -31,7 +31,7 @@ static FIGURES: &[Column] = &[
 static ROOTS: &[Column] = &[
     Column::text("ROOT", "/cid"),
     Column::text("PINNED", "/pinned"),
-    Column::text("COPIES", "/copies"),
+    super::add::COPIES,
     Column::text("FILE", "/file"),
     Column::text("BLOCKS", "/blocks"),
     Column::text("NEW", "/stored_blocks"),

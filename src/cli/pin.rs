@@ -189,7 +189,17 @@ async fn set<W: Write>(session: &mut Session<W>, args: PinSetArgs) -> VerbResult
     };
     let info = session.client.run::<PinSet>(&request).await?;
     let is_archiving = request.replicas_max == Some(0) || marks::is_archived(&info.metadata);
-    settle(session, info, args.wait.wait, is_archiving).await
+    let asked = request.metadata.get(LAYOUT_KEY).filter(|_| !is_archiving);
+    let Some((asked, target)) = asked.zip(args.wait.wait) else {
+        return settle(session, info, args.wait.wait, is_archiving).await;
+    };
+    let (info, done) = wait_for(session, info, target).await?;
+    let is_wanted = |code| info.layouts.iter().any(|it| !it.replaced && it.code == code);
+    if !asked.parse().map_or(!info.split, is_wanted) {
+        let message = format!("another request has changed the layout of {} meanwhile", info.cid);
+        return Err(CliError::new(Code::Conflict, message).hint("`pin.status` shows it").into());
+    }
+    report(session, &info, done)
 }
 
 /// Degraded if the pin has its remote copy but is not archived, for example because it has a new claim.

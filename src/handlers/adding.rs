@@ -192,7 +192,8 @@ pub(crate) async fn keep_parts(
     let pin =
         wait_for_copies(ctx, pin, &claim, events).await.map_err(|it| it.after_commit(&root))?;
     let (copies, needed, _) = claim.stands(&pin);
-    Ok(Kept { copies, unverified: 0, needed, index: Some(index), claims_beside, dropped })
+    let layout = pin.split.then_some(scheme.code);
+    Ok(Kept { copies, unverified: 0, needed, index: Some(index), claims_beside, dropped, layout })
 }
 
 /// Pins roots whose blocks are all durable here. A single small one is pushed. Otherwise all of them are leased before
@@ -322,7 +323,8 @@ async fn wait_until_kept(
         // Only with `Ack::Local`, which does not wait for the replacement.
         Shown::Untrue => 1,
     };
-    Ok(Kept { copies, unverified, needed, index, claims_beside, dropped })
+    let layout = pin.layouts.first().filter(|_| pin.split).map(|it| it.code);
+    Ok(Kept { copies, unverified, needed, index, claims_beside, dropped, layout })
 }
 
 /// What the leases of some roots are good for, in their order.
@@ -409,6 +411,7 @@ fn added(imported: &Imported, kept: &Kept) -> Added {
         index: kept.index,
         claims_beside: kept.claims_beside,
         dropped: kept.dropped.clone(),
+        layout: kept.layout,
         private: imported.root.is_private(),
     }
 }

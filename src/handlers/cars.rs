@@ -93,6 +93,7 @@ pub async fn import_car(
             copies: kept.copies,
             index: kept.index,
             dropped: kept.dropped,
+            layout: kept.layout,
             ..loose(&root)
         };
         return Ok(CarImported { roots: vec![root], blocks, bytes, stored_blocks: blocks });
@@ -128,7 +129,7 @@ pub async fn import_car(
     for root in &mut imported.roots {
         if let Some(kept) = kept.get(&root.cid.for_audience(caller.audience())) {
             (root.pinned, root.copies, root.index) = (true, kept.copies, kept.index);
-            root.unverified = kept.unverified;
+            (root.unverified, root.layout) = (kept.unverified, kept.layout);
             root.dropped.clone_from(&kept.dropped);
         }
     }
@@ -208,6 +209,7 @@ fn loose(cid: &Cid) -> CarRoot {
         unverified: 0,
         index: None,
         dropped: Vec::new(),
+        layout: None,
     }
 }
 

@@ -31,4 +31,5 @@ pub struct Kept {
     pub claims_beside: u64,
     /// See `PinInfo::dropped`.
     pub dropped: Vec<String>,
+    pub layout: Option<ipfs_kit_core::layout::Code>,
 }

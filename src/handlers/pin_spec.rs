@@ -120,7 +120,7 @@ fn check_layout(
     }
 }
 
-/// Gives a claim that names no layout the one that its root has or needs. It refuses whole replicas of parts that fit no member.
+/// Gives a claim that names no layout the one that its root has or needs.
 pub(crate) fn choose_layout(
     (state, fleet): (&ClusterState, &Fleet<'_>),
     (usage, away): (&BTreeMap<NodeId, Usage>, &BTreeSet<NodeId>),
@@ -144,25 +144,50 @@ pub(crate) fn choose_layout(
         *it > SPREAD_BYTES_MIN && !state.pins().get(&spec.cid).is_some_and(|it| is_whole(it.read()))
     });
     let room = |node| Some(usage.get(&node)?.max_bytes);
-    let fits = bytes.map_or(Fit::Whole, |bytes| fit(state, fleet, &wish, bytes, room));
-    let is_split =
-        || state.pins().get(&spec.cid).is_some_and(|it| layout::is_split(&it.read().spec.metadata));
     match spec.metadata.get(layout::LAYOUT_KEY) {
-        Some(asked) if asked == layout::WHOLE && fits != Fit::Whole && is_split() => {
-            let message = format!(
-                "too few members are large enough for a whole replica of {}",
-                spec.cid.public()
-            );
-            return Err(failure(Code::Full, message)
-                .hint("nothing was changed; ask for a spread pin, or add larger workers"));
-        }
-        Some(_) => {}
+        Some(_) => bytes.map_or(Ok(()), |bytes| check_room(state, spec, &wish, bytes, room)),
         None => {
-            let code = state.automatic_code(&spec.cid, &wish, away, fits == Fit::Spread);
+            let is_too_large =
+                bytes.is_some_and(|bytes| fit(state, fleet, &wish, bytes, room) == Fit::Spread);
+            let code = state.automatic_code(&spec.cid, &wish, away, is_too_large);
             spec.metadata.extend(code.map(|it| (layout::AUTO_KEY.to_owned(), it.to_string())));
+            Ok(())
         }
     }
-    Ok(())
+}
+
+/// Refuses a conversion of a split pin that would only fill the members. The stated size of another pin may be too high.
+fn check_room(
+    state: &ClusterState,
+    spec: &PinSpec,
+    Scheme { replicas, constraint, .. }: &Scheme,
+    bytes: u64,
+    room: impl Fn(NodeId) -> Option<u64>,
+) -> Result<(), Failure> {
+    let (root, code) = (&spec.cid, layout::Code::of(&spec.metadata));
+    let exists = |code| {
+        let scheme = Scheme::new(code, *replicas, constraint.clone());
+        state.layouts().with_root(root).any(|(_, it)| it.scheme == scheme)
+    };
+    let is_split =
+        state.pins().get(root).is_some_and(|it| layout::is_split(&it.read().spec.metadata));
+    let is_built = state.layouts().of(root).any(|(_, it)| it.is_complete());
+    // The most that one member takes, and how many of these shares are needed.
+    let (share, shares) = match code.filter(|it| it.is_erasure()) {
+        Some(code) => (bytes / code.data() as u64, code.shards()),
+        None => (bytes, replicas.0.into()),
+    };
+    let holders = state.members().values().filter(|it| it.may_hold() && constraint.admits(it));
+    let rooms = Vec::from_iter(holders.map(|it| room(it.id).unwrap_or(share).min(share)));
+    let usable = rooms.iter().filter(|it| code.is_some() || **it == share);
+    let fits = usable.map(|it| u128::from(*it)).sum::<u128>() >= u128::from(share) * shares as u128;
+    // Too few members have their own error.
+    if fits || !is_split || !is_built || rooms.len() < shares || code.is_some_and(exists) {
+        return Ok(());
+    }
+    let form = code.map_or("whole replicas".to_owned(), |code| format!("the layout {code}"));
+    Err(failure(Code::Full, format!("the members are too small for {form} of {}", root.public()))
+        .hint("nothing was changed; ask for fewer replicas or another layout, or add workers"))
 }
 
 pub(crate) fn shortage_failure(shortage: Shortage) -> Failure {

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ipfs_kit_actors::api::{AddEvent, Failure};
-use ipfs_kit_core::claim::{Owner, Source};
+use ipfs_kit_core::claim::{Claim, Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::LAYOUT_KEY;
 use ipfs_kit_core::ops::{self, CidRequest, Nothing, PinAddRequest, PinInfo};
 use ipfs_kit_core::remote::catalogs::Catalogs;
 use ipfs_kit_core::remote::{Remote, marks};
+use ipfs_kit_core::replicas::groups::check_scheme;
 use ipfs_kit_core::state::ClusterState;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -70,6 +72,16 @@ pub(crate) fn check_not_direct(metadata: &Metadata, is_direct: bool) -> Result<(
     Ok(())
 }
 
+/// Those of a claim that stays spread. With others, its content would be cut again just before the parts are freed.
+fn spread_replicas(state: &ClusterState, new: &PinAddRequest, owner: Owner) -> Option<(u16, u16)> {
+    let is_replaced = |old: &Claim| {
+        (old.owner, &old.name, old.metadata.get(LAYOUT_KEY))
+            == (owner, &new.name, new.metadata.get(LAYOUT_KEY))
+    };
+    let scheme = state.claims(&new.cid).into_iter().find(is_replaced)?.scheme()?;
+    (!scheme.code.is_erasure() && check_scheme(state, &scheme).is_ok()).then_some(scheme.replicas)
+}
+
 /// A request to pin as it is committed. One for 0 replicas gets one replica, and is marked as archived.
 pub fn with_remotes(
     state: &ClusterState,
@@ -128,13 +140,7 @@ pub fn with_remotes(
         metadata.insert(marks::ARCHIVE_KEY.to_owned(), marks::DEFAULT_REPLICAS.to_owned());
     }
     if is_zero {
-        // With other replicas, a spread pin would be cut again just before its parts are freed.
-        let own = state
-            .claims(&request.cid)
-            .into_iter()
-            .find(|it| it.owner == owner && it.name == request.name);
-        let spread = own.and_then(|it| it.scheme()).filter(|it| !it.code.is_erasure());
-        let (min, max) = spread.map_or((1, 1), |it| it.replicas);
+        let (min, max) = spread_replicas(state, &request, owner).unwrap_or((1, 1));
         (request.replicas_min, request.replicas_max) = (Some(min), Some(max));
     }
     Ok(request)

@@ -1,11 +1,13 @@
 """The cases of layouts.sh."""
 
+import hashlib
 import itertools
 import json
 import os
 import shutil
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import layouts_files
 from harness.nodes import wait_for
@@ -112,6 +114,22 @@ def a_pin_is_converted_and_converted_back(network):
     assert_stored(cluster, 0, 0)
 
 
+def a_conversion_that_another_replaces_fails(network):
+    cluster = Cluster(network, 3, 64 * MIB)
+    master = cluster.master
+    added = master.json("add", network.file(MIB), "--erasure", "2+1")
+    assert added["layout"] == "2+1", added
+    cid = added["root"]
+    # Its shard cannot be stored, so the conversion waits.
+    cluster.workers[0].kill()
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(master.error, "pin", "set", cid, "--erasure", "2+2", "--wait")
+        wait_for("the conversion begins", lambda: len(cluster.layouts(cid)) == 2)
+        master.run("pin", "set", cid, "--erasure", "2+1")
+        cluster.workers[0].up()
+        assert "E_CONFLICT" in waiting.result()
+
+
 def lost_shards_are_rebuilt(network):
     cluster, file, digest = small_cluster(network, repair_grace="2s")
     cid = cluster.master.add(file, *ERASURE)
@@ -154,7 +172,8 @@ def what_fits_no_worker_is_spread(network):
     for _ in range(2):
         cid = master.add(file, "--replicas", 2)
         cluster.wait_for_layout(cid, "spread", 1)
-    assert "large enough for a whole replica" in master.error("pin", "set", cid, "--whole")
+    for form in ["--whole"], ["--spread", "--replicas", 5]:
+        assert "the members are too small" in master.error("pin", "set", cid, *form)
     assert cluster.pin(cid)["split"]
     master.run("pin", "rm", cid)
     assert_stored(cluster, 0, 0)
@@ -344,6 +363,27 @@ def a_car_and_a_change_of_privacy_stream_through_a_small_node(network):
         assert digest_of_output(master, "cat", cid) == digest
 
 
+def a_car_may_list_its_inline_blocks(network):
+    def link(cid):
+        return b"\xd8\x2a\x58" + bytes([len(cid) + 1, 0]) + cid
+
+    inline = b"\x01\x55\x00\x18" + b"x" * 24
+    node = b"\x81" + link(inline)
+    root = b"\x01\x71\x12\x20" + hashlib.sha256(node).digest()
+    sections = b"\xa2\x65roots\x81" + link(root) + b"\x67version\x01", root + node, inline + b"x" * 24
+    (car := network.path()).write_bytes(b"".join(bytes([len(it)]) + it for it in sections))
+    master = Cluster(network, 2, 64 * MIB).master
+    master.run("dag", "import", car, "--spread")
+    assert [it["split"] for it in master.json("pin", "ls")] == [True]
+
+
+def masters_convert_a_spread_pin_to_whole_replicas(network):
+    cluster = Cluster(network, 0, 128 * MIB)
+    cid = cluster.master.add(network.file(20 * MIB), "--spread")
+    cluster.master.run("pin", "set", cid, "--whole")
+    wait_for("the layout ends", lambda: not cluster.layouts(cid), 120)
+
+
 def an_add_that_does_not_fit_fails_and_leaves_nothing(network):
     cluster = Cluster(network, 3, 32 * MIB)
     assert "out of space" in cluster.master.error("add", network.file(100 * MIB), "--erasure", "2+1")
@@ -362,6 +402,7 @@ CASES = [
     kubo_fetches_with_two_workers_down,
     a_fetch_from_kubo_streams_through_a_small_node,
     a_pin_is_converted_and_converted_back,
+    a_conversion_that_another_replaces_fails,
     lost_shards_are_rebuilt,
     tasks_run_where_their_part_is,
     a_damaged_pin_names_its_files,
@@ -374,6 +415,8 @@ CASES = [
     a_root_without_its_parts_is_not_recovered_as_healthy,
     a_car_and_a_change_of_privacy_stream_through_a_small_node,
     an_add_that_does_not_fit_fails_and_leaves_nothing,
+    a_car_may_list_its_inline_blocks,
+    masters_convert_a_spread_pin_to_whole_replicas,
     too_few_domains_are_refused,
     *layouts_files.CASES,
 ]

@@ -400,6 +400,7 @@ impl Shared {
                 node.put("root", Item::File(bytes));
                 let pinned = options.pin_roots;
                 let root = CarRoot {
+                    layout: None,
                     cid: cid("root"),
                     pinned,
                     copies: 2,
@@ -458,6 +459,7 @@ impl Importer {
         let (files, bytes) = (self.files, self.bytes);
         let _ = self.events.blocking_send(AddEvent::Imported { root: cid("root"), files, bytes });
         Ok(Added {
+            layout: None,
             root: cid("root"),
             private: false,
             files,

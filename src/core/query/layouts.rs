@@ -106,7 +106,11 @@ pub(super) fn pin_health(
         if layout.is_complete() { risks.push(risk) } else { pending.push(risk) }
     }
     if let Some((status, risk)) = own {
-        statuses.push(status);
+        // Otherwise they only wait for their release.
+        let is_needed = |it: &Claim| it.wants_whole() || state.relies_on_replicas(root, it);
+        if statuses.is_empty() || state.claims(root).iter().any(is_needed) {
+            statuses.push(status);
+        }
         // Replicas that are still being fetched keep nothing.
         if risk.is_some() || pin.pinned_on().next().is_some() {
             risks.push(risk)

@@ -444,16 +444,20 @@ impl ClusterState {
             let taken = self.taken_domains(&part.list).unwrap_or_default();
             claim.placed.holders.retain(|node| !taken.contains(node));
             self.claim(Owner::Parts, &claim, out);
-            let Some((slot, pin)) = self.pin_at(&part.list) else { continue };
+            let Some(slot) = self.pins.slot(&part.list) else { continue };
             self.layouts.slots.entry(id).or_default().insert(slot.0);
-            let failed = pin
-                .replicas
-                .iter()
-                .filter(|(_, it)| matches!(it.state, ReplicaState::Failed { .. }));
-            let failed = Vec::from_iter(failed.map(|(node, _)| *node));
-            if !failed.is_empty() {
-                self.reassign(&part.list, &failed, &[], out)?;
-            }
+            self.retry_failed_replicas(&part.list, out)?;
+        }
+        Ok(())
+    }
+
+    fn retry_failed_replicas(&mut self, cid: &Cid, out: &mut Vec<Change>) -> Result<(), Refusal> {
+        let Some(pin) = self.pins.get(cid).map(SharedPin::read) else { return Ok(()) };
+        let failed =
+            pin.replicas.iter().filter(|(_, it)| matches!(it.state, ReplicaState::Failed { .. }));
+        let failed = Vec::from_iter(failed.map(|(node, _)| *node));
+        if !failed.is_empty() {
+            self.reassign(cid, &failed, &[], out)?;
         }
         Ok(())
     }

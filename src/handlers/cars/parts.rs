@@ -51,6 +51,10 @@ impl Links {
         // A pack of private content has internal CIDs.
         let cid = private::public(cid);
         (self.blocks, self.bytes) = (self.blocks + 1, self.bytes + data.len() as u64);
+        // An inline block counts where it is linked.
+        if identity_data(&cid).is_some() && !self.unresolved.contains_key(&key(&cid)) {
+            return Ok(());
+        }
         if self.seen.insert(key(&cid)) && self.unresolved.remove(&key(&cid)).is_none() {
             self.unlinked.insert(key(&cid));
         }

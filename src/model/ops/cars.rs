@@ -9,6 +9,7 @@ use super::{Ack, as_text, later};
 use crate::claim::Source;
 use crate::constraint::Constraint;
 use crate::id::Cid;
+use crate::layout::Code;
 use crate::proto::OperationFailure as Failure;
 
 /// How to store a block.
@@ -172,4 +173,7 @@ pub struct CarRoot {
     /// What the claim had before this request replaced its options, and no longer has.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub dropped: Vec<String>,
+    /// `spread` or the erasure code, if it is kept in parts. `copies` then counts the replicas of its root block.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub layout: Option<Code>,
 }

@@ -9,6 +9,7 @@ use super::{as_text, later};
 use crate::claim::Source;
 use crate::constraint::Constraint;
 use crate::id::Cid;
+use crate::layout::Code;
 
 /// Which bytes of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -197,4 +198,7 @@ pub struct Added {
     /// Whether only its owner and administrators may read it.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub private: bool,
+    /// `spread` or the erasure code, if it is kept in parts. `copies` then counts the replicas of its root block.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub layout: Option<Code>,
 }

@@ -86,6 +86,10 @@ impl ClusterState {
             }
             pin.revision = self.index;
             self.put_pin(root, Some(pin), out);
+            if splits {
+                // They have failed at the whole DAG, and now need only its root block.
+                self.retry_failed_replicas(root, out)?;
+            }
         }
         Ok(())
     }

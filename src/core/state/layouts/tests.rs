@@ -9,7 +9,7 @@ use crate::layout::locator::Locator;
 use crate::layout::{Check, LAYOUT_KEY};
 use crate::level::Level;
 use crate::member::{Liveness, MemberSpec, Role};
-use crate::ops::{BuildLimit, OfferedPart, PartPlace};
+use crate::ops::{BuildLimit, OfferedPart, PartPlace, PinStatusKind};
 use crate::pin::ReplicaReport;
 use crate::remote::evidence::CHECK_TTL_MS;
 use crate::remote::locator::BlockKey;
@@ -311,4 +311,42 @@ fn the_locator_frees_the_entries_of_an_ended_layout() {
     assert_eq!((locator.find(&block).count(), locator.entries()), (0, 1));
     while locator.purge() {}
     assert_eq!(locator.entries(), 0);
+}
+
+#[test]
+fn parts_use_the_reserve_for_removals_only_until_their_layout_is_complete() {
+    let (mut world, id) = converting();
+    let LayoutOp::Add(_, group) = group(id, 64) else { panic!() };
+    assert!(is_accepted(&mut world, LayoutOp::Add(id, NewGroup { is_removal: true, ..group })));
+    let is_marked = |world: &World| {
+        world.state.pins()[&cid(13)].read().spec.metadata.contains_key(layout::REMOVAL_KEY)
+    };
+    world.report(13, 4, ReplicaState::Pinned);
+    assert!(is_marked(&world) && is_accepted(&mut world, completion(id)) && !is_marked(&world));
+}
+
+#[test]
+fn failed_replicas_neither_fail_a_conversion_nor_outlive_it() {
+    let (mut world, _) = complete();
+    let pin = |world: &World| world.state.pins()[&root()].read();
+    let (node, state) = (NodeId(3), ReplicaState::failed("broken"));
+    let revision = pin(&world).revision;
+    world.run(Op::Reassign { cid: root(), revision, add: vec![node], remove: Vec::new() });
+    let granted = pin(&world).replicas[&node].granted;
+    world.run(Op::Report { node, items: vec![ReplicaReport { cid: root(), granted, state }] });
+    let claim = world.state.claims(&root()).remove(0);
+    let spec =
+        PinSpec { name: claim.name, metadata: claim.metadata, cid: root(), ..pin_spec(1, 2, 2) };
+    let placed = Placed { spec, holders: Vec::new() };
+    world.run(Op::Claim {
+        owner: Owner::Cluster,
+        claims: vec![PlacedClaim { placed, constraint: Constraint::default() }],
+    });
+    assert_eq!(
+        crate::query::pin_status(&world.state, &[].into(), &pin(&world)),
+        (PinStatusKind::Pinned, 1)
+    );
+    let fresh = check(&world);
+    assert!(releases(&mut world, fresh));
+    assert_eq!(pin(&world).replicas[&node].state, ReplicaState::Assigned);
 }
