@@ -9,7 +9,7 @@ from dags import CHUNK_BYTES, Dag, binary
 from history import WAIT_SECONDS, Call, action
 
 from client import Client, Failed, Refused, require, retry
-from model import ANY, OPERATOR, Claim, Grant
+from model import ANY, OPERATOR, TASK, Claim, Grant
 
 KEEP_MS, KEEP_MS_MIN = 604_800_000, 60_000
 
@@ -45,7 +45,7 @@ def task_copy(call: Call) -> None:
         cid = finish(call.client, number)["result"]
         # Whatever the layout of the result, it has the chunks of the input.
         chunks = {cid: data for cid, data in dag.blocks.items() if len(data) == CHUNK_BYTES}
-        grant = Grant(request, Claim(OPERATOR, "task", cid, str(number)), Dag(binary(cid), chunks))
+        grant = Grant(request, Claim(call.step.user, TASK, cid, str(number)), Dag(binary(cid), chunks))
         grant.is_expiring = call.step.expiry == "soon"
         call.model.grant(grant, "task .*")
     call.history.dags["result"] = call.client.export(cid)

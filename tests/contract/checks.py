@@ -14,7 +14,7 @@ from dags import binary, digest, text
 from history import EXPIRY_MS, Call, History, Scope, Step
 
 from client import APIS, Client, Failed, NotFound, require
-from model import SITE, Grant, Request, now
+from model import SITE, TASK, Grant, Request, now
 
 
 class WrongHealth(Failed):
@@ -47,7 +47,8 @@ def scopes(history: History) -> list[tuple[Node, Scope]]:
 def check_claims(history: History) -> None:
     """Finds a lost claim even while other claims keep its blocks."""
     for node, scope in scopes(history):
-        standing = {(it.claim, it.is_direct) for it in scope.model.standing() if it.claim.source in (*APIS, SITE)}
+        sources = (*APIS, SITE, TASK)
+        standing = {(it.claim, it.is_direct) for it in scope.model.standing() if it.claim.source in sources}
         for claim, is_direct in standing:
             listed = node.client(claim.owner).claims(claim.cid)
             if claim.source == SITE:

@@ -21,6 +21,8 @@ ANY = "any"
 UPLOAD = "upload"
 # The sources of a site's version, and of the claim that publishing replaces. No other interface shares them.
 SITE, PENDING = "site", "pending"
+# The source of a result, which belongs to the user who ran the task.
+TASK = "task"
 now = itertools.count().__next__
 
 
