@@ -20,7 +20,7 @@ use crate::input::units::Text;
 use crate::outcome::{Finding, Outcome, Statistics, Verdict};
 use crate::recorder::Recorder;
 use crate::rng::Rng;
-use crate::scenarios::{convergence, crowd, disks, jumps, story, unattended};
+use crate::scenarios::{convergence, conversion, crowd, disks, jumps, story, unattended};
 use crate::spec::event::{ActionKind, FaultKind};
 use crate::spec::{Check, Scenario};
 use crate::stage::{Broken, Stage};
@@ -118,6 +118,7 @@ async fn set_up(stage: &mut Stage, scenario: &Scenario) -> Result<Vec<Cid>, Brok
             Check::Disks => disks::wipe(stage).await?,
             Check::Unattended => {}
             Check::Ttl => jumps::prepare(stage).await?,
+            Check::Conversion => conversion::delay_parity(stage).await?,
         }
     }
     let spec = &scenario.cluster;

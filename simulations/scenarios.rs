@@ -2,6 +2,7 @@
 
 pub mod client;
 pub mod convergence;
+pub mod conversion;
 pub mod crowd;
 pub mod disks;
 pub mod faultless;

@@ -145,6 +145,8 @@ pub enum Check {
     Ttl,
     /// Forms the cluster from seeds and secrets, under crashes, partitions and wiped volumes.
     Unattended,
+    /// A pin is converted to an erasure code while its parity is delayed. Needs three zones.
+    Conversion,
 }
 
 /// Each is measured from time 0. A wait that is under way when the duration ends is followed to its end.

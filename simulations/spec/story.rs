@@ -11,6 +11,7 @@ use super::{Check, ClusterSpec, Expectations, Scenario};
 use crate::input::units::{Percent, Text, Time};
 use crate::layout::{Layout, Wishes};
 use crate::rng::Rng;
+use crate::scenarios::conversion::ZONES_MIN;
 use crate::world::remote::FailureMode;
 
 type Fault = Event<FaultKind>;
@@ -33,6 +34,8 @@ const REMOTE: u32 = 500;
 /// Of a thousand seeds, so many have several disks in each machine.
 const DISKS: u32 = 400;
 const UNATTENDED: u32 = 400;
+/// Of a thousand seeds with enough zones, so many delay the parity of a conversion.
+const CONVERSION: u32 = 500;
 
 const FAILURE_MODES: [FailureMode; 5] = [
     FailureMode::Unreachable,
@@ -92,6 +95,10 @@ impl Story {
             (Check::Disks, !of_disks.is_empty()),
             (Check::BulkPinning, rng.chance(BULK_PINNING)),
             (Check::Ttl, has_jump),
+            (
+                Check::Conversion,
+                layout.zones >= ZONES_MIN && Rng::new(seed, "conversion").chance(CONVERSION),
+            ),
         ];
         let users = [
             (WorkloadKind::RandomPins, 3),

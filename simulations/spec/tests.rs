@@ -39,6 +39,7 @@ fn mistakes_are_reported_with_their_line() {
         ("workload:\n- { kind: preload, count: 100, size: 64MiB }", 4, "over 2GiB"),
         ("workload:\n- { kind: random-pins }\n- { kind: random-pins }", 5, "its own stream"),
         ("expect:\n  leader_within: 5s\n  fast: true", 5, "fast"),
+        ("checks: [conversion]", 1, "needs 3 zones"),
         ("duration: 2m", 3, "given twice"),
     ];
     for (text, line, message) in cases {

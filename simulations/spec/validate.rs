@@ -11,6 +11,7 @@ use super::{Check, ClusterSpec, Scenario, Settings, random};
 use crate::input::Mistake;
 use crate::input::units::{Lined, Size, Time};
 use crate::layout::{Layout, MACHINES_MIN};
+use crate::scenarios::conversion::ZONES_MIN;
 use crate::world::remote::FailureMode;
 
 const MACHINES_MAX: usize = 500;
@@ -66,6 +67,10 @@ impl Scenario {
             .any(|it| matches!(it.kind, FaultKind::DiskFailure | FaultKind::Unmount));
         require(!needs_disks || self.checks.contains(&Check::Disks), || {
             "a fault of a single disk needs the disks check; add it".into()
+        })?;
+        let has_zones = self.cluster.layout().zones >= ZONES_MIN;
+        require(has_zones || !self.checks.contains(&Check::Conversion), || {
+            format!("the conversion check needs {ZONES_MIN} zones; add some, or remove it")
         })?;
         require(!self.checks.contains(&Check::Demo) || self.cluster.masters != 2, || {
             "the demo check loses the leader, which two masters don't survive; use 1 or 3".into()

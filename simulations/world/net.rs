@@ -107,8 +107,8 @@ impl SimNetwork {
     }
 
     /// Loses every request for which this is true, from now on.
-    pub fn lose_requests(&self, which: fn(&[u8]) -> bool) {
-        self.state().losing = Some(which);
+    pub fn lose_requests(&self, which: impl Fn(&[u8]) -> bool + Send + 'static) {
+        self.state().losing = Some(Box::new(which));
     }
 
     /// Stops everything that `from` says to `to`; the other direction is another call.

@@ -81,7 +81,7 @@ impl State {
             self.cut_between(from, to, "the connection was reset");
             return;
         }
-        let is_losing = self.losing.is_some_and(|loses| loses(&bytes));
+        let is_losing = self.losing.as_ref().is_some_and(|loses| loses(&bytes));
         if is_losing || self.rng.chance(self.conditions.loss_per_mille) {
             self.stats.calls_lost += 1;
             self.trace.message(format_args!("{from}>{to} call #{id} lost"));

@@ -185,13 +185,15 @@ impl Endpoint {
     }
 }
 
+type RequestFilter = Box<dyn Fn(&[u8]) -> bool + Send>;
+
 pub(super) struct State {
     pub trace: Trace,
     pub rng: Rng,
     pub conditions: Conditions,
     pub gossip: GossipSwitch,
     /// Requests that never arrive.
-    pub losing: Option<fn(&[u8]) -> bool>,
+    pub losing: Option<RequestFilter>,
     pub hosts: Vec<Endpoint>,
     pub by_key: BTreeMap<PeerKey, HostId>,
     pub links: BTreeMap<(HostId, HostId), Link>,
