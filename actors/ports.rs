@@ -125,7 +125,7 @@ pub trait Entropy: Send + Sync {
 
 /// Blocking work off the actors' thread, in the simulation on it.
 pub trait Executor: Send + Sync {
-    /// Runs a job. Jobs of one lane run one after the other, except on [`WorkLane::Bulk`].
+    /// Runs a job. Jobs of one lane run one after the other, except on [`WorkLane::Bulk`] and [`WorkLane::Compute`].
     fn run(&self, lane: WorkLane, job: Box<dyn FnOnce() + Send>);
 
     /// Runs a task to its end, on a thread of its own where there is one. The next one begins when it has
@@ -150,6 +150,8 @@ pub enum WorkLane {
     Files,
     /// Blocks: imports, transfers, GC; several at a time.
     Bulk,
+    /// Hashing and decoding, which wait for nothing: as many at a time as there are cores.
+    Compute,
     /// What nobody waits for, after everything else: checks of what is stored.
     Idle,
 }

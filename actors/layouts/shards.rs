@@ -68,7 +68,7 @@ pub(crate) async fn read_group(ctx: &Context, parts: &[PartHolders]) -> Option<G
         .await
         .into_iter()
         .collect::<Option<_>>()?;
-    let group = work(&*ctx.executor, WorkLane::Bulk, move || Group::read(&lists)).await.ok()?;
+    let group = work(&*ctx.executor, WorkLane::Compute, move || Group::read(&lists)).await.ok()?;
     group
         .inspect_err(
             |error| tracing::error!(%error, list = %parts[0].list, "a group of parts is not valid"),
@@ -148,7 +148,7 @@ impl<'a> Shards<'a> {
             if self.fetch(&inputs).await {
                 let used = self.inputs.clone();
                 let decode = move || plan.run(|cid| used.get(&BlockKey::of(cid)).cloned());
-                let decoded = work(&*self.ctx.executor, WorkLane::Bulk, decode)
+                let decoded = work(&*self.ctx.executor, WorkLane::Compute, decode)
                     .await
                     .map_err(|error| error.to_string())?;
                 return decoded.map_err(|error| error.to_string());

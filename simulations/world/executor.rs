@@ -16,7 +16,7 @@ use crate::trace::Trace;
 fn width(lane: WorkLane) -> usize {
     match lane {
         WorkLane::Log | WorkLane::Files | WorkLane::Idle => 1,
-        WorkLane::Bulk => 4,
+        WorkLane::Bulk | WorkLane::Compute => 4,
     }
 }
 
@@ -117,6 +117,8 @@ impl SimExecutor {
 
 impl Executor for SimExecutor {
     fn run(&self, lane: WorkLane, job: Job) {
+        // The two differ only in their threads, and faults that slow one should slow both.
+        let lane = if lane == WorkLane::Compute { WorkLane::Bulk } else { lane };
         let inner = &mut *self.inner();
         let work = inner.lanes.entry(lane).or_default();
         work.waiting.push_back(job);

@@ -1,20 +1,25 @@
-//! Blocking work on real threads: one for small files, a pool for blocks, one for consensus and its log, one for what
-//! can wait.
+//! Blocking work on real threads: one for small files, pools for blocks and for computing, one for consensus and its
+//! log, one for what can wait.
 
-use std::sync::Mutex;
 use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::LocalBoxFuture;
 use ipfs_kit_actors::ports::{ApartTask, Executor, WorkLane};
 
 mod apart;
+mod pool;
 
 use apart::Apart;
+use pool::Pool;
 
 type Job = Box<dyn FnOnce() + Send>;
 
 /// Jobs that may wait in one ordered lane; more is a bug of the callers, who wait for their results.
 const LANE_JOBS_MAX: usize = 1024;
+
+/// These jobs may wait for a disk, a client or a child process.
+const BULK_THREADS_MAX: usize = 512;
 
 /// The lowest priority that Unix has.
 const LEAST_URGENT: i32 = 19;
@@ -23,17 +28,20 @@ const LEAST_URGENT: i32 = 19;
 pub struct Threads {
     files: Mutex<SyncSender<Job>>,
     idle: Mutex<SyncSender<Job>>,
-    pool: tokio::runtime::Handle,
+    bulk: Arc<Pool>,
+    compute: Arc<Pool>,
     apart: Apart,
 }
 
 impl Threads {
-    /// Starts the threads; blocks go to the runtime's own pool for blocking work.
-    pub fn start(pool: tokio::runtime::Handle) -> std::io::Result<Self> {
+    /// Starts the threads; jobs of the pools run in the context of the runtime.
+    pub fn start(runtime: tokio::runtime::Handle) -> std::io::Result<Self> {
         let apart = Apart::start("consensus")?;
         let (files, idle) =
             (Mutex::new(lane("files", || ())?), Mutex::new(lane("idle", step_back)?));
-        Ok(Self { files, idle, pool, apart })
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let bulk = Pool::new("bulk", BULK_THREADS_MAX, runtime.clone());
+        Ok(Self { files, idle, bulk, compute: Pool::new("compute", cores, runtime), apart })
     }
 }
 
@@ -52,16 +60,18 @@ fn step_back() {
     }
 }
 
+/// A job that panics has dropped its answer, which its caller sees; the thread goes on.
+fn run_caught(job: Job) {
+    if std::panic::catch_unwind(std::panic::AssertUnwindSafe(job)).is_err() {
+        tracing::error!("a job panicked");
+    }
+}
+
 fn lane(name: &str, begin: fn()) -> std::io::Result<SyncSender<Job>> {
     let (sender, jobs) = sync_channel::<Job>(LANE_JOBS_MAX);
     std::thread::Builder::new().name(name.to_owned()).spawn(move || {
         begin();
-        for job in jobs {
-            // A job that panics has dropped its answer, which its caller sees; the lane goes on.
-            if std::panic::catch_unwind(std::panic::AssertUnwindSafe(job)).is_err() {
-                tracing::error!("a job panicked");
-            }
-        }
+        jobs.into_iter().for_each(run_caught);
     })?;
     Ok(sender)
 }
@@ -80,9 +90,8 @@ impl Executor for Threads {
                     tracing::error!(?lane, "a blocking work queue is full; a job was dropped");
                 }
             }
-            WorkLane::Bulk => {
-                self.pool.spawn_blocking(job);
-            }
+            WorkLane::Bulk => self.bulk.run(job),
+            WorkLane::Compute => self.compute.run(job),
         }
     }
 

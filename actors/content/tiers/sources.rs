@@ -212,7 +212,7 @@ async fn ask_members(
                     let job = move || check(node, question.blocks, blocks);
                     let (came, given) = match bytes < HASHED_APART_BYTES {
                         true => job(),
-                        false => work(executor, WorkLane::Bulk, job).await?,
+                        false => work(executor, WorkLane::Compute, job).await?,
                     };
                     if !came.is_empty() {
                         prefer(wanted.holders, node);
