@@ -3,6 +3,7 @@
 
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use ipfs_kit_actors::ports::{ApartTask, Executor, WorkLane};
@@ -49,6 +50,13 @@ impl Threads {
     /// The runtime of the thread apart. What is spawned there goes on while a task runs there.
     pub fn apart_runtime(&self) -> tokio::runtime::Handle {
         self.apart.runtime()
+    }
+
+    /// Ends once no bulk job runs or waits. The process does not wait for them when it exits.
+    pub async fn bulk_done(&self) {
+        while !self.bulk.is_at_rest() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
     }
 }
 

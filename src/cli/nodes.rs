@@ -8,8 +8,8 @@ use super::error::{CliError, VerbResult};
 use super::output::Output;
 use super::{demo, init, up};
 
-/// Runs a verb that makes or runs nodes. Actors live on this thread; the network, the API and blocking
-/// work on the runtime's.
+/// Runs a verb that makes or runs nodes. Actors live on this thread; the network and the API on the
+/// runtime's.
 pub fn run(globals: &Globals, command: NodeCommand, disk: DiskMaker) -> VerbResult {
     let mut output = Output::new(std::io::stdout(), globals.output);
     let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -72,6 +72,9 @@ use optional_apis::{Context, OptionalApi};
 use settings::{node_settings, role_of, spec_of};
 use swarm::Swarm;
 
+/// Longer than a task's program has between SIGTERM and SIGKILL.
+const BULK_DONE_WITHIN: Duration = Duration::from_secs(10);
+
 /// A node that is being run; holds the folder's lock.
 pub struct Running {
     /// The node.
@@ -86,6 +89,7 @@ pub struct Running {
     pub gateway: Option<String>,
     shutdown: CancellationToken,
     native: Rc<NativeApi>,
+    executor: Arc<Threads>,
     lock: Folder,
 }
 
@@ -120,27 +124,31 @@ impl Running {
 
     /// Stops in order, and has the next run belong to a newer history.
     pub async fn go_over(mut self, newer: Newer) -> Result<(), EngineError> {
-        let executor = Arc::clone(&self.node.parts().executor);
         self.node.stop().await;
         self.native.stop().await;
         let disk = Arc::clone(self.lock.disk());
         // Behind whatever the run that has ended still had to write.
         let follow = move || node::history::follow(&disk, newer);
-        let followed = work(&*executor, WorkLane::Files, follow).await;
+        let followed = work(&*self.executor, WorkLane::Files, follow).await;
         let dropped = |_| EngineError::Threads(std::io::Error::other("a thread has exited"));
         Ok(followed.map_err(dropped)?.map_err(RecoverError::from)?)
     }
 
     /// Stops in order and lets the folder go.
     pub async fn stop(mut self) {
-        let executor = Arc::clone(&self.node.parts().executor);
         let exit = self.node.stop().await;
         // The process would otherwise end with small files still queued, and keep an earlier version of them.
-        if let Err(reason) = work(&*executor, WorkLane::Files, || ()).await {
+        if let Err(reason) = work(&*self.executor, WorkLane::Files, || ()).await {
             tracing::warn!(%reason, "not all small files were written");
         }
         tracing::info!(?exit, "stopped");
         self.native.stop().await;
+        // Tasks are still ending their programs and removing their files.
+        if tokio::time::timeout(BULK_DONE_WITHIN, self.executor.bulk_done()).await.is_err() {
+            tracing::warn!(
+                "some blocking work has not ended; the next start removes what it leaves"
+            );
+        }
     }
 }
 
@@ -190,7 +198,7 @@ pub async fn start(
         naming: naming::open(settings, &disk, executor.clone(), gateway.as_deref())?,
         secrets: Arc::new(provided::SecretFiles::of(settings)),
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
-        executor,
+        executor: executor.clone(),
         machine,
         disk,
         entropy: Arc::new(SystemEntropy),
@@ -202,7 +210,7 @@ pub async fn start(
     log_machine_warnings(&world, role);
     let node = node::start(told, world).await?;
     let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
-    Ok(Running { node, native, addrs, admission, entering, gateway, shutdown, lock })
+    Ok(Running { node, native, addrs, admission, entering, gateway, shutdown, executor, lock })
 }
 
 /// The node's membership and network, after joining if it has a token; neither for a standalone node.

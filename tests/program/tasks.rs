@@ -164,6 +164,22 @@ async fn a_log_is_followed_until_its_task_is_cancelled() {
 }
 
 #[tokio::test]
+async fn a_worker_that_stops_waits_for_its_programs_and_removes_their_files() {
+    let place = Place::new();
+    let (_master, worker, _) = cluster(&place).await;
+    let script = "trap 'sleep 1; exit' TERM; echo $$; sleep 600 & wait";
+    let id = submit(&worker, &["exec", "sh", "--", "-c", script]).await;
+    let mut follow = spawn_kit(&worker.folder, &["task", "logs", "-f", &id]);
+    let mut follow = follow.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(follow.stdout.take().unwrap()).lines();
+    let pid = tokio::time::timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().unwrap();
+    let files = std::fs::read_link(format!("/proc/{pid}/cwd")).unwrap();
+    assert!(files.exists());
+    worker.stop().await;
+    assert!(!files.exists(), "{files:?} remains");
+}
+
+#[tokio::test]
 async fn a_killed_workers_jobs_run_again_unless_they_may_run_only_once() {
     let place = Place::new();
     let (master, worker, _) = cluster(&place).await;

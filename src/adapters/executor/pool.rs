@@ -61,6 +61,11 @@ impl Pool {
         }
     }
 
+    pub(super) fn is_at_rest(&self) -> bool {
+        let state = self.state();
+        state.idle.len() == state.threads
+    }
+
     fn work(&self, number: u64) {
         let _context = self.runtime.enter();
         loop {
