@@ -1,3 +1,5 @@
+//! The pool grows for a burst, keeps to its limit, and shrinks again.
+
 use std::collections::BTreeSet;
 use std::sync::{Barrier, mpsc};
 
