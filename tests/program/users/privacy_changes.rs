@@ -201,7 +201,8 @@ async fn claims_are_listed_and_counted_on_both_pins_of_a_cid() {
 #[tokio::test]
 async fn a_joining_node_ends_no_claim_of_the_cluster() {
     let place = Place::new();
-    let (master, node) = (place.master("m").await, place.node("n", &[]).await);
+    let master = place.master("m").await;
+    let node = place.node("n", &["--listen", &free_address()]).await;
     let mut cids = Vec::new();
     for (name, public, private) in [("a", &master, &node), ("b", &node, &master)] {
         public.says(&["add", &file(&place, name)]).await;
