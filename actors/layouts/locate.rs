@@ -1,6 +1,7 @@
 //! Finds blocks in parts, on a master. It reads the lists of each group once, as soon as the group is added.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -9,6 +10,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::locator::Locator;
 use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     self, Handles, PartHolders, PartLocateRequest, PartLocations, PartPlace, ReusablePart,
 };
@@ -20,6 +22,7 @@ use ipfs_kit_handlers::{Caller, failure};
 use tokio::time::Instant;
 
 use crate::Layouts;
+use crate::memory::FailedLists;
 use crate::shards::read_group;
 
 const READ_AT_ONCE: usize = 8;
@@ -51,7 +54,7 @@ pub(crate) fn holders_of(
 
 /// Keeps the locator up to date. On other members than masters, the state has no layouts.
 pub(crate) async fn read_lists(service: &Layouts) {
-    let (consensus, mut failed) = (service.ctx.consensus(), VecDeque::<(u32, Instant)>::new());
+    let consensus = service.ctx.consensus();
     loop {
         let revision = consensus.state.read(|state| {
             service
@@ -62,22 +65,36 @@ pub(crate) async fn read_lists(service: &Layouts) {
         let next = service
             .locator
             .write(|it| Vec::from_iter(it.unread.drain(..it.unread.len().min(READ_AT_ONCE))));
+        let (connected, mut retried) = (Arc::new(connected_holders(service)), 0);
         let next = if next.is_empty() {
-            // Lists that were not available hold up no request, and only a few are tried between new ones.
             service.located_at.write(|at| *at = Some(revision));
-            let due = failed
-                .iter()
-                .take(READ_AT_ONCE)
-                .take_while(|(_, at)| *at <= Instant::now())
-                .count();
-            Vec::from_iter(failed.drain(..due).map(|it| it.0))
+            // Only a few lists that were not available are tried between new ones.
+            let is_due = |it: &&FailedLists| {
+                it.retry_at <= Instant::now() || !connected.is_subset(&it.connected)
+            };
+            let due = service.failed_lists.read(|failed| {
+                Vec::from_iter(
+                    failed.iter().take(READ_AT_ONCE).take_while(is_due).map(|it| it.group),
+                )
+            });
+            retried = due.len();
+            due
         } else {
             next
         };
         if !next.is_empty() {
             let read = join_all(next.iter().map(|group| read_one(service, *group))).await;
+            let retry_at = Instant::now() + RETRY_EVERY;
             let unread = next.into_iter().zip(read).filter(|(_, is_read)| !is_read);
-            failed.extend(unread.map(|it| (it.0, Instant::now() + RETRY_EVERY)));
+            let unread = unread.map(|(group, _)| FailedLists {
+                group,
+                retry_at,
+                connected: Arc::clone(&connected),
+            });
+            service.failed_lists.write(|failed| {
+                failed.drain(..retried);
+                failed.extend(unread);
+            });
             continue;
         }
         if service.locator.write(Locator::purge) {
@@ -86,11 +103,12 @@ pub(crate) async fn read_lists(service: &Layouts) {
         }
         let changed = consensus
             .until(|| consensus.state.read(|it| it.layouts().revision() != revision).then_some(()));
-        let retry_at = failed.front().map(|it| it.1);
+        let retry_at = service.failed_lists.read(|failed| Some(failed.front()?.retry_at));
         tokio::select! {
             biased;
             () = tokio::time::sleep_until(retry_at.unwrap_or_else(Instant::now)), if retry_at.is_some() => {}
             () = changed => {}
+            () = service.lists_wanted.notified() => {}
         }
     }
 }
@@ -120,6 +138,23 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
         tokio::task::yield_now().await;
     }
     true
+}
+
+fn connected_holders(service: &Layouts) -> BTreeSet<NodeId> {
+    let connected = service.ctx.cluster.outlook.peers.connected().into_iter();
+    service.ctx.view().read(|view| {
+        let may_hold = |node: &NodeId| {
+            view.members().get(node).is_some_and(|it| it.spec.role != Role::Leecher)
+        };
+        connected.filter(may_hold).collect()
+    })
+}
+
+/// Whether a member has connected since some lists were not available, as when a master starts before the workers. Only
+/// then do such lists hold up a request.
+fn has_lists_to_retry(service: &Layouts) -> bool {
+    let before = service.failed_lists.read(|failed| Some(Arc::clone(&failed.front()?.connected)));
+    before.is_some_and(|before| !connected_holders(service).is_subset(&before))
 }
 
 /// Another claim would take a part's other blocks out of the places that they are restricted to.
@@ -195,17 +230,23 @@ impl Handles<ops::LayoutLocate, Caller> for Layouts {
         let revision = self.ctx.consensus().state.read(|state| state.layouts().revision());
         let until = Instant::now() + READ_WITHIN;
         loop {
-            let is_current = self.located_at.read(|at| *at >= Some(revision));
-            let located = locations(self, &cids, for_reuse);
-            let has_first = located.blocks.first().is_none_or(|it| !it.is_empty());
-            if is_current || !for_reuse && (!waits || has_first) {
+            // In this order, so that no list is missed that is read or fails meanwhile.
+            let has_tried_all = self.located_at.read(|at| *at >= Some(revision));
+            let may_retry = has_lists_to_retry(self);
+            if may_retry {
+                self.lists_wanted.notify_one();
+            }
+            let mut located = locations(self, &cids, for_reuse);
+            let found = located.blocks.iter().take_while(|it| !it.is_empty()).count();
+            if has_tried_all && !may_retry || !for_reuse && (!waits || found == cids.len()) {
                 return Ok(located);
             }
             if Instant::now() >= until {
-                return Err(failure(
-                    Code::Unavailable,
-                    "the lists of the parts are still being read".into(),
-                ));
+                // A block without a place would count as lost.
+                located.blocks.truncate(found);
+                return (found > 0 && !for_reuse).then_some(located).ok_or_else(|| {
+                    failure(Code::Unavailable, "the lists of the parts are still being read".into())
+                });
             }
             tokio::time::sleep(POLL).await;
         }

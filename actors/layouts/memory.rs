@@ -1,11 +1,11 @@
 //! What a node knows of layouts besides the state. None of it is stored.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ipfs_kit_actors::service::ServiceRef;
 use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::locator::Locator;
 use ipfs_kit_core::layout::{LayoutId, Scheme};
 use ipfs_kit_core::ops::{LayoutBuildRequest, LayoutBuilt};
@@ -34,12 +34,24 @@ pub(crate) struct Retry {
     pub(crate) at: Instant,
 }
 
+/// A group whose lists were not available.
+pub(crate) struct FailedLists {
+    pub(crate) group: u32,
+    pub(crate) retry_at: Instant,
+    /// The masters and workers that were connected when the attempt began.
+    pub(crate) connected: Arc<BTreeSet<NodeId>>,
+}
+
 pub struct Layouts {
     pub(crate) ctx: Arc<Context>,
     /// Where both are needed, the state is locked first.
     pub(crate) locator: Shared<Locator>,
     /// The revision of the layouts at which every list has been read, or tried.
     pub(crate) located_at: Shared<Option<u64>>,
+    /// In the order of their last attempt.
+    pub(crate) failed_lists: Shared<VecDeque<FailedLists>>,
+    /// A request waits for another attempt at them.
+    pub(crate) lists_wanted: Notify,
     /// Until when readers that can ask all members do so, because no master has answered.
     pub(crate) unlocated_until: Shared<Option<Instant>>,
     /// The groups that blocks were last rebuilt from, by their first list.
@@ -60,6 +72,8 @@ impl Layouts {
             ctx: Arc::clone(&ctx),
             locator: Shared::default(),
             located_at: Shared::default(),
+            failed_lists: Shared::default(),
+            lists_wanted: Notify::new(),
             unlocated_until: Shared::default(),
             groups: Shared::default(),
             rebuilds: Semaphore::new(REBUILDS_MAX),
