@@ -30,10 +30,18 @@ def read_seconds(cluster: Cluster, cid: str, digest: str) -> float:
     return median(seconds(cluster.master, "cat", cid) for _ in range(READS))
 
 
-def measure(options: argparse.Namespace, mib: int, *how: str) -> dict[str, float]:
-    """Adds a file through the master of a new cluster, which keeps none of it."""
+def add_and_remove(cluster: Cluster, file: Path, mib: int, *how: str) -> None:
+    large_file(file, mib)
+    cluster.master.run("pin", "rm", cluster.master.add(file, *how))
+    wait_for("the cluster has no content", lambda: cluster.stored_bytes() < MIB, 300, 1)
+
+
+def measure(options: argparse.Namespace, mib: int, *how: str, earlier_files: int = 0) -> dict[str, float]:
+    """Adds a file through the master of a new cluster, which keeps none of it. Earlier files are removed before."""
     with Network(options) as network:
         cluster, file = Cluster(network, 7, 2 * options.mib * MIB), network.path()
+        for _ in range(earlier_files):
+            add_and_remove(cluster, file, mib, *how)
         master, digest, started = cluster.master, large_file(file, mib), time.monotonic()
         cid = master.add(file, *how)
         figures = {"add": time.monotonic() - started}
@@ -61,6 +69,8 @@ def benchmark(options: argparse.Namespace) -> None:
     mib, erasure = options.mib, ("--erasure", "4+2")
     whole, coded = measure(options, mib, "--replicas", "3"), measure(options, mib, *erasure)
     tenth = measure(options, mib // 10, *erasure)
+    # A longer run has a higher peak at any size, so this one adds as many bytes as the large file has.
+    tenths = measure(options, mib // 10, *erasure, earlier_files=9)
 
     def speed(ours: str, theirs: str) -> str:
         return f"{whole[theirs] / coded[ours]:.2f} ({mib / coded[ours]:.0f} and {mib / whole[theirs]:.0f} MiB/s)"
@@ -75,6 +85,7 @@ def benchmark(options: argparse.Namespace) -> None:
         ("Bytes sent to repair a worker, of those lost", f"{coded['repair']:.2f}", "at most 4.4"),
         ("Peak memory of any node", f"{coded['memory'] / 1e6:.0f} MB", "at most 300 MB"),
         ("The same for a tenth of the size", f"{tenth['memory'] / 1e6:.0f} MB", "the same"),
+        ("The same for ten such files, one at a time", f"{tenths['memory'] / 1e6:.0f} MB", "the same"),
     ]
     for row in rows:
         print(f"| {' | '.join(row)} |")

@@ -8,9 +8,14 @@ use bytes::Bytes;
 use ipfs_kit_core::content::window;
 use ipfs_kit_core::limits::BLOCKS_ANSWER_BYTES_MAX;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::shared::Shared;
 
 /// The bytes that concurrent answers share. One reader alone may have as many.
 const BYTES_MAX: usize = window::REQUESTS * BLOCKS_ANSWER_BYTES_MAX;
+/// The peak of unsent answers falls by one in this time. Otherwise each burst would begin with answers of the full size.
+const PEAK_FALLS_EVERY_MS: u64 = 100;
 
 /// Answers that are read at the same time. Each takes a thread, and twice its bytes.
 const READING_MAX: usize = 4;
@@ -21,12 +26,17 @@ const READ_WITHIN: Duration = Duration::from_millis(250);
 #[derive(Clone)]
 pub struct BlockAnswers {
     unsent: Arc<AtomicUsize>,
+    peak: Shared<Option<(usize, Instant)>>,
     reading: Arc<Semaphore>,
 }
 
 impl Default for BlockAnswers {
     fn default() -> Self {
-        Self { unsent: Arc::default(), reading: Arc::new(Semaphore::new(READING_MAX)) }
+        Self {
+            unsent: Arc::default(),
+            peak: Shared::default(),
+            reading: Arc::new(Semaphore::new(READING_MAX)),
+        }
     }
 }
 
@@ -47,7 +57,19 @@ impl Drop for Counted {
 impl BlockAnswers {
     /// How large the next one may be. They shrink rather than wait to be sent, so a slow reader delays nobody.
     pub fn bytes_max(&self) -> usize {
-        (BYTES_MAX / self.unsent.load(Ordering::Relaxed).max(1)).min(BLOCKS_ANSWER_BYTES_MAX)
+        let unsent = self.unsent.load(Ordering::Relaxed).max(1);
+        let sharing = self.peak.write(|peak| {
+            let recent = peak.map_or(0, |(count, at)| {
+                count.saturating_sub(
+                    (at.elapsed().as_millis() as u64 / PEAK_FALLS_EVERY_MS) as usize,
+                )
+            });
+            if unsent >= recent {
+                *peak = Some((unsent, Instant::now()));
+            }
+            unsent.max(recent)
+        });
+        (BYTES_MAX / sharing).min(BLOCKS_ANSWER_BYTES_MAX)
     }
 
     /// Counts an answer for as long as its bytes live.

@@ -39,7 +39,7 @@ pub(crate) struct GroupWriter {
     parts: Vec<Part>,
     /// For each data shard, the bytes that have no parity yet.
     pending: Vec<Vec<u8>>,
-    /// It keeps its working memory from one block to the next.
+    /// It keeps its working memory from one block and group to the next.
     encoder: Option<ReedSolomonEncoder>,
     listed: BTreeSet<Cid>,
     /// The sum of the blocks' sizes, with a minimum for each.
@@ -118,6 +118,7 @@ impl GroupWriter {
             part_bytes_max,
             groups: groups + 1,
             has_nodes,
+            encoder: self.encoder.take(),
             ..Self::new(code, audience, part_bytes)
         };
         let mut full = std::mem::replace(self, next);

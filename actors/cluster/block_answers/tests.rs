@@ -2,14 +2,17 @@
 
 use super::*;
 
-#[tokio::test]
-async fn answers_shrink_while_many_are_unsent() {
+#[tokio::test(start_paused = true)]
+async fn answers_shrink_while_many_are_unsent_and_shortly_after() {
     let (answers, mut unsent) = (BlockAnswers::default(), Vec::new());
     for _ in 0..4 * window::REQUESTS {
         unsent.push(answers.count(async { Bytes::from_static(b"blocks") }).await);
     }
     assert_eq!(answers.bytes_max(), BLOCKS_ANSWER_BYTES_MAX / 4);
     unsent.truncate(window::REQUESTS);
+    assert_eq!(answers.bytes_max(), BLOCKS_ANSWER_BYTES_MAX / 4);
+    tokio::time::sleep(Duration::from_millis(PEAK_FALLS_EVERY_MS * 3 * window::REQUESTS as u64))
+        .await;
     assert_eq!(answers.bytes_max(), BLOCKS_ANSWER_BYTES_MAX);
 }
 
