@@ -386,8 +386,24 @@ def masters_convert_a_spread_pin_to_whole_replicas(network):
 
 def an_add_that_does_not_fit_fails_and_leaves_nothing(network):
     cluster = Cluster(network, 3, 32 * MIB)
-    assert "out of space" in cluster.master.error("add", network.file(100 * MIB), "--erasure", "2+1")
+    error = cluster.master.error("add", network.file(100 * MIB), "--erasure", "2+1")
+    assert "out of space" in error and "E_FULL" in error, error
     assert_stored(cluster, 0, 0)
+
+
+def a_master_that_started_before_the_workers_rebuilds_blocks_at_once(network):
+    cluster, file = Cluster(network, 3, 32 * MIB), network.path()
+    master, digest = cluster.master, large_file(file, 8)
+    cid = master.add(file, "--erasure", "2+1")
+    cluster.stored_bytes()
+    for absent in cluster.workers:
+        for node in master, *cluster.workers:
+            node.kill()
+        wait_for("the master is back", master.up().has_joined)
+        for worker in cluster.workers:
+            if worker is not absent:
+                wait_for("the worker is back", worker.up().has_joined)
+        assert digest_of_output(master, "cat", cid) == digest
 
 
 def too_few_domains_are_refused(network):
@@ -417,6 +433,7 @@ CASES = [
     an_add_that_does_not_fit_fails_and_leaves_nothing,
     a_car_may_list_its_inline_blocks,
     masters_convert_a_spread_pin_to_whole_replicas,
+    a_master_that_started_before_the_workers_rebuilds_blocks_at_once,
     too_few_domains_are_refused,
     *layouts_files.CASES,
 ]

@@ -17,13 +17,15 @@ use ipfs_kit_core::ops::{
 };
 use tokio::sync::mpsc;
 
-use super::writer::Writer;
+use super::writer::{Writer, is_full};
 use crate::importing::run_import;
 use crate::quotas::max_bytes;
 use crate::{Caller, Context, failure};
 
 /// Batches of about 1 MiB between the importer and the writer.
-const BATCHES_MAX: usize = 16;
+const BATCHES_MAX: usize = 4;
+/// The same without hashing threads. The simulator runs a whole import before the writer takes the first batch.
+const INLINE_BATCHES_MAX: usize = 16;
 /// Limits `storage.gc_grace` for the parts of an interrupted import, which no quota counts.
 const TTL_MS: (u64, u64) = (60_000, 600_000);
 
@@ -107,7 +109,8 @@ pub(crate) async fn import_into_parts(
     let ttl_ms = ttl_ms(ctx);
     let writer =
         Writer { ctx, plan, audience: import.plan.audience, max_bytes: max_bytes(ctx, caller) };
-    let (events, (sender, mut batches)) = (import.events.clone(), mpsc::channel(BATCHES_MAX));
+    let batches_max = if import.plan.hash_threads == 0 { INLINE_BATCHES_MAX } else { BATCHES_MAX };
+    let (events, (sender, mut batches)) = (import.events.clone(), mpsc::channel(batches_max));
     let build = async {
         let batches = stream::poll_fn(move |cx| batches.poll_recv(cx).map(|batch| batch.map(Ok)));
         let (imported, written) = tokio::try_join!(biased; run_import(ctx, Import { forward: Some(sender), ..import }), writer.write(batches))?;
@@ -128,7 +131,7 @@ pub(crate) async fn import_into_parts(
             () = events.closed() => Err(failure(Code::Cancelled, "the caller stopped waiting for the parts".into())),
         }
     };
-    while_importing(writer, build).await
+    while_importing(writer, build).await.map_err(before_claim)
 }
 
 /// The same for the blocks of a DAG. They may have any audience.
@@ -151,7 +154,15 @@ pub(crate) async fn copy_into_parts(
         writer.complete(root.clone(), written, size).await?;
         writer.step(LayoutStep::Renew(ttl_ms(ctx))).await.map(drop)
     };
-    while_importing(writer, build).await
+    while_importing(writer, build).await.map_err(before_claim)
+}
+
+/// `E_REPLICATION` says that a pin is committed, but an import has no claim yet.
+fn before_claim(mut error: Failure) -> Failure {
+    if error.code == Code::Replication {
+        error.code = if is_full(&error) { Code::Full } else { Code::Unavailable }.into();
+    }
+    error
 }
 
 /// Renews an import until `build` ends.
