@@ -116,7 +116,11 @@ pub async fn start(settings: NodeSettings, world: World) -> Result<RunningNode, 
     let wired = wiring::wire(&settings, world, stores, tree.clone(), end)?;
     let mut root = launch(wired.spec, &tree, settings.seed)?;
     if let Err(exit) = root.ready().await {
-        return Err(StartError::NotReady { reason: format!("{exit:?}") });
+        let reason = match exit {
+            Exit::Failed(cause) | Exit::Panicked(cause) => cause.to_string(),
+            Exit::Normal | Exit::Killed => "it was stopped".to_owned(),
+        };
+        return Err(StartError::NotReady { reason });
     }
     let service = Arc::downgrade(&wired.service);
     wired.judge_lease.write(|judge| {

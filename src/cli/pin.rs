@@ -197,7 +197,9 @@ async fn set<W: Write>(session: &mut Session<W>, args: PinSetArgs) -> VerbResult
     let is_wanted = |code| info.layouts.iter().any(|it| !it.replaced && it.code == code);
     if !asked.parse().map_or(!info.split, is_wanted) {
         let message = format!("another request has changed the layout of {} meanwhile", info.cid);
-        return Err(CliError::new(Code::Conflict, message).hint("`pin.status` shows it").into());
+        return Err(CliError::new(Code::Conflict, message)
+            .hint("`ipfs-kit pin status` shows it")
+            .into());
     }
     report(session, &info, done)
 }

@@ -139,7 +139,11 @@ pub fn no_cluster() -> Failure {
 }
 
 pub fn busy(error: &AskError) -> Failure {
-    failure(Code::Busy, error.to_string()).hint("try again in a moment")
+    failure(Code::Busy, error.to_string()).hint(if error.may_have_run() {
+        "it may have taken effect; check that, or try again if a repetition does no harm"
+    } else {
+        "try again in a moment"
+    })
 }
 
 pub(crate) const OVER_QUOTA: &str = "nothing was pinned; upload less at once, run `store.gc` to free unpinned \

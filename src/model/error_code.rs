@@ -152,7 +152,7 @@ macro_rules! codes {
 
 // Sorted by name. Codes are never renamed or reused.
 codes! {
-    Busy: "E_BUSY", Failure, later, "the node is overloaded; the request was not started";
+    Busy: "E_BUSY", Failure, later, "the node is overloaded or stopping";
     Cancelled: "E_CANCELLED", Interrupted, "the request was cancelled before it completed";
     Car: "E_CAR", Usage, "the file or stream is not a CAR, is truncated, or contains an invalid block";
     Codec: "E_CODEC", Usage, "unknown codec, or a block that is not valid for its codec";
