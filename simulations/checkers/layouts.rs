@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_core::claim::Claim;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, Violation};
 use ipfs_kit_core::layout::{Layout, LayoutId, Phase, is_split};
 use ipfs_kit_core::pin::{Pin, ReplicaState};
 use ipfs_kit_core::replicas::groups::check_scheme;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_parts::{Group, Rebuild};
-use ipfs_kit_store::blocks::Key;
+use ipfs_kit_store::blocks::{BlockStore, Key};
 
 use super::last::{keys_below, keys_from};
 use crate::cluster::Cluster;
@@ -26,7 +26,11 @@ struct Keepers {
     created_ms: u64,
     has_whole_replica: bool,
     layouts: BTreeSet<LayoutId>,
+    /// Of the root and its parts.
+    holders: Holders,
 }
+
+type Holders = BTreeMap<Cid, Vec<NodeId>>;
 
 /// The roots that have layouts in the newest state so far.
 #[derive(Debug, Default)]
@@ -51,7 +55,7 @@ impl Conversions {
                     .layouts
                     .iter()
                     .any(|id| !state.layout(*id).is_ok_and(|it| it.roots.contains_key(&root)));
-            if has_released && let Err(missing) = is_kept(cluster, state, &pin) {
+            if has_released && let Err(missing) = is_kept(cluster, state, &pin, &before.holders) {
                 found.push(Violation {
                     id: "PART-2",
                     detail: format!("{root} was released, but {missing}"),
@@ -61,7 +65,12 @@ impl Conversions {
         for pin in
             state.layouts().roots().filter_map(|root| state.pins().get(root)).map(|it| it.read())
         {
+            let parts = state.layouts().of(&pin.spec.cid).flat_map(|(_, it)| it.parts());
+            let holders = parts.chain([&pin.spec.cid]).filter_map(|cid| {
+                Some((cid.clone(), state.pins().get(cid)?.read().pinned_on().collect()))
+            });
             let keepers = Keepers {
+                holders: holders.collect(),
                 created_ms: pin.created_ms,
                 has_whole_replica: !is_split(&pin.spec.metadata)
                     && pin.pinned_on().next().is_some(),
@@ -74,36 +83,45 @@ impl Conversions {
 }
 
 /// Claims may have changed since the release, so it is enough that one of the remaining forms is durable.
-fn is_kept(cluster: &Cluster, state: &ClusterState, pin: &Pin) -> Result<(), String> {
+fn is_kept(
+    cluster: &Cluster,
+    state: &ClusterState,
+    pin: &Pin,
+    before: &Holders,
+) -> Result<(), String> {
     let root = &pin.spec.cid;
     let of_layout = |(_, layout): (_, &Layout)| {
-        layout.parts().try_for_each(|part| is_durable(cluster, state, part))
+        layout.parts().try_for_each(|part| is_durable(cluster, state, part, before))
     };
     let mut forms = Vec::from_iter(complete_layouts(state, root).map(of_layout));
     match pin.spec.replicas_max {
         0 => return Ok(()),
         _ if is_split(&pin.spec.metadata) => {}
-        _ => forms.push(is_durable(cluster, state, root)),
+        _ => forms.push(is_durable(cluster, state, root, before)),
     }
     forms.into_iter().min().unwrap_or_else(|| Err("nothing keeps it".to_owned()))
 }
 
-/// A holder that is down or has a damaged disk is given the benefit of the doubt.
-fn is_durable(cluster: &Cluster, state: &ClusterState, root: &Cid) -> Result<(), String> {
+/// A holder that is down or has a damaged disk is given the benefit of the doubt. Its report of that damage may be applied
+/// between the release and this look at the state, so the holders of the state `before` count too, if they are damaged.
+fn is_durable(
+    cluster: &Cluster,
+    state: &ClusterState,
+    root: &Cid,
+    before: &Holders,
+) -> Result<(), String> {
+    let store =
+        |node: &NodeId| Some(cluster.machine(cluster.host_of(*node)?).handle()?.blocks().clone());
+    let is_damaged =
+        |it: &BlockStore| !it.is_intact() || !it.damaged().is_empty() || it.dir_failure().is_some();
     let replicas = state.pins().get(root).map(|it| it.read().replicas).unwrap_or_default();
     let has_it =
         replicas.iter().filter(|(_, it)| it.state != ReplicaState::Assigned).any(|(node, _)| {
-            cluster.host_of(*node).and_then(|host| cluster.machine(host).handle()).is_none_or(
-                |handle| {
-                    let blocks = handle.blocks();
-                    keys_below(blocks, root).is_ok()
-                        || !blocks.is_intact()
-                        || !blocks.damaged().is_empty()
-                        || blocks.dir_failure().is_some()
-                },
-            )
+            store(node).is_none_or(|it| keys_below(&it, root).is_ok() || is_damaged(&it))
         });
-    has_it.then_some(()).ok_or_else(|| format!("no holder has all of {root}"))
+    let had_it =
+        || before.get(root).into_iter().flatten().filter_map(store).any(|it| is_damaged(&it));
+    (has_it || had_it()).then_some(()).ok_or_else(|| format!("no holder has all of {root}"))
 }
 
 /// Checks PART-4.
