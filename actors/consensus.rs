@@ -12,6 +12,7 @@ use ipfs_kit_core::cluster::sync::Applied;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::member::Member;
 use ipfs_kit_core::rights::may_send_raft;
+use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_store::checkpoint::{CheckpointError, Checkpoints};
 use ipfs_kit_store::raft_log::{self, RaftLog, RaftLogError};
 use tokio::sync::mpsc;
@@ -97,11 +98,16 @@ pub struct Deps {
     pub requests: RequestIds,
     /// Whether somebody's command would be delayed by a long log.
     pub right_of_way: RightOfWay,
+    /// Sees the state after each entry.
+    pub on_entry: Option<OnEntry>,
     /// Hears what was applied.
     pub on_applied: Arc<dyn Fn(Applied) + Send + Sync>,
     /// Hears who leads; false if not everybody has, so that it is said again.
     pub on_leadership: Arc<dyn Fn(LeadershipChanged) -> bool + Send + Sync>,
 }
+
+/// Sees the state after a log entry, under its lock.
+pub type OnEntry = Arc<dyn Fn(&ClusterState) + Send + Sync>;
 
 /// Why the task ended. What is durable is intact; a restart goes on from it, except where the disk has
 /// failed for good.

@@ -10,6 +10,7 @@ mod layouts;
 mod leases;
 mod moves;
 mod raft;
+pub mod releases;
 pub mod remotes;
 pub mod rest;
 mod roles;
@@ -79,7 +80,6 @@ pub struct Checkers {
     roles: roles::Roles,
     alerts: alerts::Unreported,
     moves: moves::Moves,
-    conversions: layouts::Conversions,
     leases: leases::Leases,
     copies: remotes::Copies,
     views: views::Views,
@@ -127,7 +127,7 @@ impl Checkers {
             if self.newest > newest {
                 let jobs = &cluster.world.jobs;
                 handle.state(|state| {
-                    found.extend(self.conversions.observe(cluster, state));
+                    found.extend(invariant::check_shards(state));
                     found.extend(roles::cooled_down(state, cluster.cooldown_min_ms));
                     jobs.read(|jobs| found.extend(tasks::check(state, ledger, jobs)))
                 });
@@ -140,6 +140,7 @@ impl Checkers {
             }
         }
         cluster.world.jobs.write(|jobs| found.append(&mut jobs.violations));
+        found.extend(releases::check(cluster));
         let now_ms = trace.now_ms();
         self.roles.observe(cluster, now_ms, &mut found);
         self.alerts.observe(cluster, now_ms, &mut found);

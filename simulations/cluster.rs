@@ -446,6 +446,7 @@ impl Cluster {
         place.jobs.start_clock();
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
         let webhooks = self.webhooks.iter().map(|it| Arc::new(it.clone()) as Arc<dyn Webhook>);
+        let releases = self.world.releases.clone();
         let mut world = actors_node::World {
             outside: Outside::default(),
             announce: Announce::None,
@@ -463,6 +464,7 @@ impl Cluster {
             entropy: Arc::new(entropy),
             service: ipfs_kit_operations::over,
             interfaces: Vec::new(),
+            on_entry: Some(Arc::new(move |state| releases.write(|it| it.note(state)))),
         };
         if let Some(dht) = &self.dht {
             dht.connect(&mut world);

@@ -27,6 +27,7 @@ use self::jobs::{JobRecord, SimJobs};
 use self::machine::SimMachine;
 use self::net::{Conditions, Outage, SimNetwork, SimPort};
 use self::remote::SimRemote;
+use crate::checkers::releases::Releases;
 use crate::rng::Rng;
 use crate::trace::Trace;
 
@@ -116,6 +117,8 @@ pub struct World {
     pub remote: SimRemote,
     /// What jobs did, on any machine.
     pub jobs: Shared<JobRecord>,
+    /// What conversions gave up, on any master.
+    pub releases: Shared<Releases>,
     /// The network without faults; [`World::calm`] applies it.
     pub normal: Conditions,
     /// Likewise the longest time that a disk operation takes, in milliseconds.
@@ -160,7 +163,8 @@ impl World {
         let hosts = hosts.collect();
         let (normal, disk_latency_ms) = (Conditions::healthy(), 1);
         let remote = SimRemote::new(seed, trace.clone());
-        Self { seed, trace, net, remote, jobs, normal, disk_latency_ms, hosts, delivery }
+        let releases = Shared::default();
+        Self { seed, trace, net, remote, jobs, releases, normal, disk_latency_ms, hosts, delivery }
     }
 
     /// All machines in order.

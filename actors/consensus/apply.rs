@@ -69,6 +69,9 @@ impl Task {
             }
         };
         self.share_state();
+        if let Some(on_entry) = &self.deps.on_entry {
+            self.deps.handle.state.read(|state| on_entry(state));
+        }
         for (request, outcome) in &effects.outcomes {
             self.requests.settle(*request, outcome);
         }

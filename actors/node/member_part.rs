@@ -242,6 +242,7 @@ impl ClusterPart {
             executor: Arc::clone(&world.executor),
             requests: requests.clone(),
             right_of_way: right_of_way.clone(),
+            on_entry: world.on_entry.clone(),
             on_applied: on_applied(refs, inbox),
             on_leadership: on_leadership(refs),
         };

@@ -12,7 +12,7 @@ use ipfs_kit_store::raft_log::RaftLogError;
 use ipfs_kit_store::wal::WalError;
 
 use crate::api;
-use crate::consensus::RecoveryError;
+use crate::consensus::{OnEntry, RecoveryError};
 use crate::content::outside::Outside;
 use crate::naming::Naming;
 use crate::node::journal::JournalError;
@@ -58,6 +58,8 @@ pub struct World {
     pub service: MakeService,
     /// Interfaces to start last, made from the node's handle.
     pub interfaces: Vec<Interface>,
+    /// For checkers: a master applies entries in batches, so looking from outside misses states.
+    pub on_entry: Option<OnEntry>,
 }
 
 /// An interface: a child of the tree that is started last and stopped first.

@@ -1,127 +1,28 @@
 //! Layouts, compared with what the members' stores have.
 //!
-//! PART-2: a root gives up replicas or a layout only when every block of what remains, parity included, is on its holders.
 //! PART-4: in the end every block of a DAG is in the parts, and every data shard can be decoded from the others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_core::claim::Claim;
-use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::invariant::{self, Violation};
-use ipfs_kit_core::layout::{Layout, LayoutId, Phase, is_split};
-use ipfs_kit_core::pin::{Pin, ReplicaState};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::invariant::Violation;
+use ipfs_kit_core::layout::{Layout, LayoutId, Phase};
 use ipfs_kit_core::replicas::groups::check_scheme;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_parts::{Group, Rebuild};
-use ipfs_kit_store::blocks::{BlockStore, Key};
+use ipfs_kit_store::blocks::Key;
 
 use super::last::{keys_below, keys_from};
 use crate::cluster::Cluster;
 
-/// What keeps the content of a root.
-#[derive(Debug)]
-struct Keepers {
-    created_ms: u64,
-    has_whole_replica: bool,
-    layouts: BTreeSet<LayoutId>,
-    /// Of the root and its parts.
-    holders: Holders,
-}
-
-type Holders = BTreeMap<Cid, Vec<NodeId>>;
-
-/// The roots that have layouts in the newest state so far.
-#[derive(Debug, Default)]
-pub(super) struct Conversions(BTreeMap<Cid, Keepers>);
-
-fn complete_layouts<'a>(
+pub(super) fn complete_layouts<'a>(
     state: &'a ClusterState,
     root: &Cid,
 ) -> impl Iterator<Item = (LayoutId, &'a Layout)> {
     state.layouts().of(root).filter(|(_, it)| it.is_complete())
-}
-
-impl Conversions {
-    /// Takes the next state.
-    pub(super) fn observe(&mut self, cluster: &Cluster, state: &ClusterState) -> Vec<Violation> {
-        let mut found = invariant::check_shards(state);
-        for (root, before) in std::mem::take(&mut self.0) {
-            let pin = state.pins().get(&root).map(|it| it.read());
-            let Some(pin) = pin.filter(|it| it.created_ms == before.created_ms) else { continue };
-            let has_released = before.has_whole_replica && is_split(&pin.spec.metadata)
-                || before
-                    .layouts
-                    .iter()
-                    .any(|id| !state.layout(*id).is_ok_and(|it| it.roots.contains_key(&root)));
-            if has_released && let Err(missing) = is_kept(cluster, state, &pin, &before.holders) {
-                found.push(Violation {
-                    id: "PART-2",
-                    detail: format!("{root} was released, but {missing}"),
-                });
-            }
-        }
-        for pin in
-            state.layouts().roots().filter_map(|root| state.pins().get(root)).map(|it| it.read())
-        {
-            let parts = state.layouts().of(&pin.spec.cid).flat_map(|(_, it)| it.parts());
-            let holders = parts.chain([&pin.spec.cid]).filter_map(|cid| {
-                Some((cid.clone(), state.pins().get(cid)?.read().pinned_on().collect()))
-            });
-            let keepers = Keepers {
-                holders: holders.collect(),
-                created_ms: pin.created_ms,
-                has_whole_replica: !is_split(&pin.spec.metadata)
-                    && pin.pinned_on().next().is_some(),
-                layouts: complete_layouts(state, &pin.spec.cid).map(|(id, _)| id).collect(),
-            };
-            self.0.insert(pin.spec.cid, keepers);
-        }
-        found
-    }
-}
-
-/// Claims may have changed since the release, so it is enough that one of the remaining forms is durable.
-fn is_kept(
-    cluster: &Cluster,
-    state: &ClusterState,
-    pin: &Pin,
-    before: &Holders,
-) -> Result<(), String> {
-    let root = &pin.spec.cid;
-    let of_layout = |(_, layout): (_, &Layout)| {
-        layout.parts().try_for_each(|part| is_durable(cluster, state, part, before))
-    };
-    let mut forms = Vec::from_iter(complete_layouts(state, root).map(of_layout));
-    match pin.spec.replicas_max {
-        0 => return Ok(()),
-        _ if is_split(&pin.spec.metadata) => {}
-        _ => forms.push(is_durable(cluster, state, root, before)),
-    }
-    forms.into_iter().min().unwrap_or_else(|| Err("nothing keeps it".to_owned()))
-}
-
-/// A holder that is down or has a damaged disk is given the benefit of the doubt. Its report of that damage may be applied
-/// between the release and this look at the state, so the holders of the state `before` count too, if they are damaged.
-fn is_durable(
-    cluster: &Cluster,
-    state: &ClusterState,
-    root: &Cid,
-    before: &Holders,
-) -> Result<(), String> {
-    let store =
-        |node: &NodeId| Some(cluster.machine(cluster.host_of(*node)?).handle()?.blocks().clone());
-    let is_damaged =
-        |it: &BlockStore| !it.is_intact() || !it.damaged().is_empty() || it.dir_failure().is_some();
-    let replicas = state.pins().get(root).map(|it| it.read().replicas).unwrap_or_default();
-    let has_it =
-        replicas.iter().filter(|(_, it)| it.state != ReplicaState::Assigned).any(|(node, _)| {
-            store(node).is_none_or(|it| keys_below(&it, root).is_ok() || is_damaged(&it))
-        });
-    let had_it =
-        || before.get(root).into_iter().flatten().filter_map(store).any(|it| is_damaged(&it));
-    (has_it || had_it()).then_some(()).ok_or_else(|| format!("no holder has all of {root}"))
 }
 
 /// Checks PART-4.

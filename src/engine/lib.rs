@@ -206,6 +206,7 @@ pub async fn start(
         entrance,
         service: ipfs_kit_operations::over,
         interfaces,
+        on_entry: None,
     };
     log_machine_warnings(&world, role);
     let node = node::start(told, world).await?;
