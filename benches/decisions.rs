@@ -31,7 +31,11 @@ pub fn heartbeats(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let nodes = || (2..2 + WORKERS).map(NodeId);
     let mut detector = FailureDetector::new(Config::default());
     let members = [LEADER].into_iter().chain(nodes()).map(|node| (node, Liveness::Alive)).collect();
-    detector.step(0, Input::BecameLeader { own: LEADER, members }, &mut Vec::new());
+    detector.step(
+        0,
+        Input::BecameLeader { own: LEADER, members, away: [].into() },
+        &mut Vec::new(),
+    );
     let specs: Vec<MemberSpec> = nodes().map(spec).collect();
     // One in sixty carries what the worker has measured.
     let words: Vec<(Vec<u8>, Vec<u8>)> = nodes()

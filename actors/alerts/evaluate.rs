@@ -114,7 +114,7 @@ async fn evaluate(
     let table = alert_table(service)?;
     let leading_ms = leadership.since.elapsed().as_millis() as u64;
     let now = Now { leading_ms, cluster_ms: service.ctx.now_committed_ms() };
-    let (away, measured) = (cluster.outlook.away(), measured_members(service, cluster));
+    let (away, measured) = (cluster.outlook.judged_away(), measured_members(service, cluster));
     let planner = cluster.planner.read(|status| *status);
     let failing_webhooks = service.failing.read(|failing| failing.len());
     let failing_remotes = &failing_remotes(&service.remotes.current());

@@ -147,7 +147,7 @@ impl Admissions {
             Some(error) => return Ok(barred(error)),
             None => {}
         }
-        let away = self.outlook.away();
+        let away = self.outlook.judged_away();
         let op = self
             .consensus
             .state

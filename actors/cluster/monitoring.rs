@@ -4,11 +4,12 @@
 //! command. A heartbeat also carries the outcomes that gossip has not got through, and its answer where
 //! the log is, so a cluster without gossip still converges.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
+use futures_util::{FutureExt, StreamExt, stream};
 use ipfs_kit_core::cluster::announced::Announced;
 use ipfs_kit_core::cluster::delta::{Beacon, Change};
 use ipfs_kit_core::cluster::failure::{self, FailureDetector, HeartbeatAnswer};
@@ -18,16 +19,16 @@ use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::level::{Census, Level, Program};
 use ipfs_kit_core::limits;
-use ipfs_kit_core::member::{Liveness, MemberSpec, Role};
+use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::pin::ReplicaReport;
-use ipfs_kit_core::proto::{Heartbeat, HeartbeatReply, Response, Usage};
+use ipfs_kit_core::proto::{Heartbeat, HeartbeatReply, Request, Response, Usage};
 use ipfs_kit_core::role::probe::{Herald, Probe};
 use ipfs_kit_core::setting::config;
 use tokio::time::Instant;
 
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::cluster::guide::Guide;
-use crate::cluster::outlook::Session;
+use crate::cluster::outlook::Outlook;
 use crate::cluster::probing::{self, Probing};
 use crate::cluster::rpc::{Rpc, RpcError, unexpected};
 use crate::cluster::state_sync::StateSync;
@@ -47,6 +48,8 @@ mod whole;
 
 /// Reports that wait for a heartbeat; beyond it the holders' own repetition carries them.
 const REPORTS_WAITING_MAX: usize = 16 * limits::REPORTS_MAX;
+/// Few enough that other dials still get their turn.
+const DIALS_AT_ONCE: usize = 16;
 
 /// Why a node has to stop for good.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -120,10 +123,8 @@ pub struct Deps {
     pub accepted: Shared<Option<Instant>>,
     /// This node has said goodbye, or is about to.
     pub leaving: Shared<bool>,
-    /// The last answer of a leader to this node; shown to users.
-    pub session: Shared<Option<Session>>,
-    /// Members that the leader does not hear of; shown to users.
-    pub away: Shared<BTreeSet<NodeId>>,
+    /// Where the leader's answers go.
+    pub outlook: Outlook,
     /// Measures this member.
     pub probing: Probing,
     /// When this run began.
@@ -232,9 +233,7 @@ impl Monitoring {
         // The leadership is told only when it changes; after a restart the glance knows it.
         let leading = deps.consensus.leading();
         if leading {
-            let members = members_of(&deps.consensus);
-            let own = deps.node;
-            machine.step(0, failure::Input::BecameLeader { own, members }, &mut Vec::new());
+            machine.step(0, became_leader(&deps), &mut Vec::new());
         }
         Self {
             deps,
@@ -295,8 +294,19 @@ impl Monitoring {
     }
 
     fn judge_everybody(&mut self, ctx: &mut Ctx<Self>) {
-        let members = members_of(&self.deps.consensus);
-        self.drive(ctx, failure::Input::BecameLeader { own: self.deps.node, members });
+        self.drive(ctx, became_leader(&self.deps));
+    }
+
+    /// Members dial a restarted master again only after a back-off, and until then it would report them as away.
+    fn dial_missing(&self, ctx: &mut Ctx<Self>) {
+        let (rpc, within) = (self.deps.rpc.clone(), self.deps.heartbeat);
+        let missing = self.deps.outlook.unconfirmed();
+        if !missing.is_empty() {
+            ctx.task("dial-missing", deadlines::MEMBERS, async move {
+                let call = |node| rpc.call(node, &Request::Alive, within).map(drop);
+                stream::iter(missing).for_each_concurrent(DIALS_AT_ONCE, call).await;
+            });
+        }
     }
 
     /// Commits in the background; what fails shows again at the next look.
@@ -388,8 +398,14 @@ impl Monitoring {
     }
 }
 
-fn members_of(consensus: &ConsensusHandle) -> Vec<(NodeId, Liveness)> {
-    consensus.state.read(|state| state.members().values().map(|m| (m.id, m.liveness)).collect())
+fn became_leader(deps: &Deps) -> failure::Input {
+    let state = &deps.consensus.state;
+    let members = state.read(|it| it.members().values().map(|m| (m.id, m.liveness)).collect());
+    failure::Input::BecameLeader {
+        own: deps.node,
+        members,
+        away: deps.outlook.away.read(Clone::clone),
+    }
 }
 
 impl Actor for Monitoring {
@@ -487,6 +503,9 @@ impl Handler<LeadershipChanged> for Monitoring {
     fn handle(&mut self, changed: LeadershipChanged, ctx: &mut Ctx<Self>) {
         let was = std::mem::replace(&mut self.leading, changed.leading);
         self.deps.guide.elected(changed.term, changed.leader);
+        if changed.leader.is_some() {
+            self.dial_missing(ctx);
+        }
         if changed.leading && !was {
             // Its own registration first: where it is reached may be news.
             self.announced = Announced::default();

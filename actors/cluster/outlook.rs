@@ -38,6 +38,8 @@ pub struct Outlook {
     pub away: Shared<BTreeSet<NodeId>>,
     /// Between two heartbeats.
     pub interval: Duration,
+    /// How long a heartbeat is good for.
+    pub lease: Duration,
     /// When this run began.
     pub since: Instant,
 }
@@ -72,12 +74,32 @@ impl Outlook {
             && self.check_quorum().is_ok()
     }
 
-    /// Members that are not heard of now and do not count as lost yet: by the leader's word, and without one
-    /// by this node's own connections.
+    /// Members that are not known to be up, and do not count as lost yet. Answers to users and safety checks go by this.
     pub fn away(&self) -> BTreeSet<NodeId> {
-        if self.check_quorum().is_ok() {
-            return self.away.read(Clone::clone);
+        &self.judged_away() | &self.unconfirmed()
+    }
+
+    /// Members that are not heard of now and do not count as lost yet: by the leader's word, and without one
+    /// by this node's own connections. Work is routed and moved by this, so that a master's restart moves none.
+    pub fn judged_away(&self) -> BTreeSet<NodeId> {
+        match self.check_quorum() {
+            Ok(()) => self.away.read(Clone::clone),
+            Err(_) => self.missing(),
         }
+    }
+
+    /// A new leader gives everybody a lease, so its word is complete only after that. Until then, the members that are not
+    /// connected may be down.
+    pub(crate) fn unconfirmed(&self) -> BTreeSet<NodeId> {
+        let complete_at =
+            self.guide.elected_at().unwrap_or(self.since) + self.lease + self.interval;
+        match self.session.read(|session| session.is_some_and(|it| it.at >= complete_at)) {
+            true => BTreeSet::new(),
+            false => self.missing(),
+        }
+    }
+
+    fn missing(&self) -> BTreeSet<NodeId> {
         let connected = self.peers.connected();
         self.view.read(|view| connections::missing(self.node, view.members(), &connected))
     }

@@ -92,7 +92,7 @@ async fn check_group(ctx: &Context, lists: Vec<Cid>) -> Result<(), String> {
 
 /// Rebuilds a random block of the first shard, once with each parity shard.
 async fn try_decoding(ctx: &Context, lists: &[Cid]) -> Result<(), String> {
-    let away = ctx.away();
+    let away = (ctx.judged_away(), ctx.away());
     let parts = ctx.consensus().state.read(|state| holders_of(state, &away, lists));
     let group = read_group(ctx, &parts)
         .await

@@ -33,7 +33,7 @@ fn choose_builder(
     pin: Option<&Pin>,
     failures: u32,
 ) -> Option<NodeId> {
-    let (away, usage) = (ctx.away(), free_space::usage(&ctx.cluster.heard));
+    let (away, usage) = (ctx.judged_away(), free_space::usage(&ctx.cluster.heard));
     let is_whole = |node| {
         pin.is_some_and(|pin| {
             !layout::is_split(&pin.spec.metadata) && pin.pinned_on().any(|it| it == node)

@@ -36,16 +36,17 @@ const PLACES_MAX: usize = 3;
 /// Places of one block that are compared.
 const PLACES_SEEN_MAX: usize = 16;
 
-/// An incomplete replica may have most blocks, so its holder comes after the others.
+/// An incomplete replica may have most blocks, so its holder comes after the others. One that is only not known
+/// to be up is worth asking, but does not make a part readable.
 pub(crate) fn holders_of(
     state: &ClusterState,
-    away: &BTreeSet<NodeId>,
+    (judged_away, away): &(BTreeSet<NodeId>, BTreeSet<NodeId>),
     lists: &[Cid],
 ) -> Vec<PartHolders> {
     let of_part = |list: &Cid| {
         let replicas = state.pins().get(list).map(|it| it.read().replicas).unwrap_or_default();
         let mut holders =
-            Vec::from_iter(replicas.keys().copied().filter(|node| state.is_up(*node, away)));
+            Vec::from_iter(replicas.keys().copied().filter(|node| state.is_up(*node, judged_away)));
         holders.sort_by_key(|node| replicas[node].state != ReplicaState::Pinned);
         PartHolders { list: list.clone(), holders, is_readable: state.is_readable(list, away) }
     };
@@ -118,7 +119,7 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
     let Some(lists) = service.locator.read(|it| it.lists(number).map(<[_]>::to_vec)) else {
         return true;
     };
-    let away = service.ctx.away();
+    let away = (service.ctx.judged_away(), service.ctx.away());
     let parts = service.ctx.consensus().state.read(|state| holders_of(state, &away, &lists));
     let Some(group) = read_group(&service.ctx, &parts).await else { return false };
     if group.parts()[0].is_manifest() {
@@ -172,8 +173,8 @@ fn reusable(
 }
 
 fn locations(service: &Layouts, cids: &[Cid], for_reuse: bool) -> PartLocations {
-    let (away, mut located, mut numbers) =
-        (service.ctx.away(), PartLocations::default(), BTreeMap::new());
+    let away = (service.ctx.judged_away(), service.ctx.away());
+    let (mut located, mut numbers) = (PartLocations::default(), BTreeMap::new());
     let mut groups = BTreeMap::new();
     service.ctx.consensus().state.read(|state| {
         service.locator.read(|locator| {

@@ -106,7 +106,6 @@ impl ClusterPart {
         let rebalancing = Shared::new(Default::default());
         let making = Shared::new(pin_tracker::Status::default());
         let (unreachable, refused) = (Shared::new(None), Shared::new(None));
-        let (session, away) = (Shared::new(None), Shared::new(BTreeSet::new()));
         let auditor = Auditor {
             executor: Arc::clone(&world.executor),
             blocks: stores.blocks.clone(),
@@ -131,9 +130,10 @@ impl ClusterPart {
             consensus: handle.clone(),
             guide: guide.clone(),
             peers: Arc::clone(&peers),
-            session: session.clone(),
-            away: away.clone(),
+            session: Shared::new(None),
+            away: Shared::new(BTreeSet::new()),
             interval: Duration::from_millis(timing.heartbeat_ms),
+            lease: Duration::from_millis(timing.lease_ms),
             since: Instant::now(),
         };
         let coordination = coordination::Deps {
@@ -222,8 +222,7 @@ impl ClusterPart {
             guide: guide.clone(),
             accepted: Shared::new(None),
             leaving: Shared::new(false),
-            session: session.clone(),
-            away,
+            outlook: outlook.clone(),
             probing: probing.clone(),
             since: outlook.since,
         };
@@ -317,7 +316,7 @@ impl ClusterPart {
             guide,
             unreachable,
             refused,
-            session,
+            session: outlook.session.clone(),
             outlook,
             measured: probing.last,
             runs: probing.runs,

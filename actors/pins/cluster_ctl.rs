@@ -149,7 +149,8 @@ impl ClusterCtlActor {
     }
 
     fn measure(&mut self, ctx: &mut Ctx<Self>) {
-        let (now_ms, away) = (self.created.elapsed().as_millis() as u64, self.deps.outlook.away());
+        let (now_ms, away) =
+            (self.created.elapsed().as_millis() as u64, self.deps.outlook.judged_away());
         let due = self.deps.consensus.state.read(|state| self.measuring.due(now_ms, state, &away));
         for (node, request) in due {
             let deps = self.deps.clone();
@@ -164,7 +165,7 @@ impl ClusterCtlActor {
             return;
         }
         let deps = &self.deps;
-        let (away, free) = (deps.outlook.away(), free_space::of(&deps.heard, &deps.auditor));
+        let (away, free) = (deps.outlook.judged_away(), free_space::of(&deps.heard, &deps.auditor));
         let facts = Facts {
             now_ms: self.created.elapsed().as_millis() as u64,
             cluster_ms: deps.consensus.time(deps.auditor.node, deps.clock.wall_ms()).now_ms,
@@ -260,7 +261,7 @@ impl Actor for ClusterCtlActor {
             }
             actor.planner.usage = free_space::usage(&actor.deps.heard);
             actor.measure(ctx);
-            if actor.planner.tell_away(actor.deps.outlook.away()) {
+            if actor.planner.tell_away(actor.deps.outlook.judged_away()) {
                 actor.drive(ctx, Input::Tick);
             }
             actor.rebalance(ctx);

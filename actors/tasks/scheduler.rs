@@ -102,7 +102,8 @@ pub struct Tenure {
 impl Tenure {
     fn with<R>(&self, act: impl FnOnce(&mut Scheduler, Sight) -> R) -> R {
         let Deps { node, consensus, clock, outlook, .. } = &self.deps;
-        let (away, stamp_ms) = (outlook.away(), consensus.time(*node, clock.wall_ms()).stamp_ms);
+        let (away, stamp_ms) =
+            (outlook.judged_away(), consensus.time(*node, clock.wall_ms()).stamp_ms);
         consensus.state.read(|state| {
             self.scheduler.write(|scheduler| {
                 let now_ms = self.since.elapsed().as_millis() as u64;

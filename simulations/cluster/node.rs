@@ -256,7 +256,7 @@ impl Handle {
             // At time 0, no distrust has expired.
             let trusts_all =
                 cluster.auditor.audits.read(|audits| audits.distrusted(0).count() == 0);
-            trusts_all && cluster.outlook.away().is_empty()
+            trusts_all && cluster.outlook.judged_away().is_empty()
         })
     }
 

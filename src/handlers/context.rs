@@ -397,9 +397,14 @@ impl Context {
         Ok(())
     }
 
-    /// Members that are not heard of now.
+    /// Members that are not known to be up.
     pub fn away(&self) -> BTreeSet<NodeId> {
         self.cluster.outlook.away()
+    }
+
+    /// Members that are known to be silent, and so get no work.
+    pub fn judged_away(&self) -> BTreeSet<NodeId> {
+        self.cluster.outlook.judged_away()
     }
 
     /// Fails at once where nothing can be decided now.

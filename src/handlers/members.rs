@@ -36,7 +36,7 @@ pub(crate) fn node_info(ctx: &Context, node: NodeId) -> Option<NodeInfo> {
     })?;
     info.leader = consensus.leader() == Some(node);
     let cluster = &ctx.cluster;
-    info.away = cluster.outlook.away.read(|away| away.contains(&node));
+    info.away = ctx.away().contains(&node);
     let heard = cluster.heard.read(|heard| heard.get(&node).cloned());
     if let Some(heard) = heard {
         let tells = consensus.state.read(ClusterState::level).has(Feature::RunningRoles);

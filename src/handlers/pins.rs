@@ -147,7 +147,7 @@ fn distrusted(ctx: &Context) -> BTreeSet<NodeId> {
 pub fn passed_over(ctx: &Context) -> PassedOver {
     PassedOver {
         distrusted: distrusted(ctx),
-        away: ctx.away(),
+        away: ctx.judged_away(),
         usage: free_space::usage(&ctx.cluster.heard),
         ignores_zones: ctx.bugs.has(Bug::Zones),
     }

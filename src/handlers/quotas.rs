@@ -91,7 +91,7 @@ pub async fn measure_for_caller(ctx: &Context, caller: Caller) {
 /// user's quota needs them.
 pub async fn measure_for(ctx: &Context, user: UserId, staged: Option<&Cid>) {
     let cluster = &ctx.cluster;
-    let (away, until) = (ctx.away(), Instant::now() + MEASURE_WITHIN);
+    let (away, until) = (ctx.judged_away(), Instant::now() + MEASURE_WITHIN);
     let surveys = cluster.consensus.state.read(|state| surveys(state, &away, user, staged));
     for some in surveys.chunks(MEASURED_AT_ONCE) {
         let mut asked = Vec::new();

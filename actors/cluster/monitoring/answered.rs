@@ -32,9 +32,10 @@ impl Handler<Answered> for Monitoring {
                 self.tries = 0;
                 let interval = self.deps.heartbeat;
                 self.deps
+                    .outlook
                     .session
                     .write(|it| *it = Some(Session::renewed(*it, beacon.index, interval)));
-                self.deps.away.write(|shown| *shown = away.into_iter().collect());
+                self.deps.outlook.away.write(|shown| *shown = away.into_iter().collect());
                 if answered.master != self.deps.node {
                     self.note_accepted();
                 }

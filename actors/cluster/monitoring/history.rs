@@ -16,7 +16,7 @@ impl Monitoring {
         let own = self.deps.node;
         let place = |view: &View| view.members().get(&own).map(|m| (m.spec.role, m.raft));
         let Some((role, raft)) = self.deps.view.read(place) else { return };
-        let led = self.deps.session.read(|session| session.map(|session| session.at));
+        let led = self.deps.outlook.session.read(|session| session.map(|session| session.at));
         let verdict = history::judge(&Facts {
             role,
             raft,

@@ -103,7 +103,7 @@ pub(crate) async fn resolve_followed(
 /// The preferred member, this one, and then the others. Leechers do not decide what the cluster pins.
 fn resolvers(ctx: &Context, preferred: Option<NodeId>) -> Vec<NodeId> {
     let cluster = &ctx.cluster;
-    let away = ctx.away();
+    let away = ctx.judged_away();
     let mut members: Vec<NodeId> = cluster.view.read(|view| {
         let members = view.members().values();
         let able = members.filter(|it| it.is_present() && it.spec.role != Role::Leecher);

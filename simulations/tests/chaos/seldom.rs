@@ -28,6 +28,7 @@ pub const TRIED: &[&str] = &[
     "checkpoint",
     "commit",
     "dial-back",
+    "dial-missing",
     "dirs",
     "find-some",
     "have",
@@ -170,6 +171,23 @@ fn what_gossip_does_not_bring_is_fed_all_the_same() {
         stage.until("rest with gossip", convergence::REST_MS, at_rest).await?;
         client::read_back(stage, LEECHER, &cid).await
     });
+}
+
+#[test]
+fn a_new_leader_goes_on_after_a_failure_to_dial_the_missing() {
+    for how in [Panic, Hang] {
+        play_scene(77, async |stage| {
+            begin(stage).await?;
+            let leader = Subject::Leader.host(&stage.cluster.borrow()).map_err(failed)?;
+            let follower = Subject::Follower.host(&stage.cluster.borrow()).map_err(failed)?;
+            let monitoring = "/node/cluster/monitoring";
+            arm(stage, follower, monitoring, "dial-missing", how)?;
+            stage.cluster.borrow_mut().crash(leader, Outage::Process);
+            has_happened(stage, follower, monitoring, "dial-missing").await?;
+            stage.cluster.borrow_mut().start(leader);
+            stage.until("rest", convergence::REST_MS, at_rest).await.map(drop)
+        });
+    }
 }
 
 #[test]

@@ -1,13 +1,17 @@
 //! Spread and erasure-coded pins.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use ipfs_kit_actors::api::{self, AddOptions};
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::layout::{LAYOUT_KEY, is_split};
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{ClusterConfigSet, ConfigSetRequest};
+use ipfs_kit_core::ops::{
+    CidRequest, ClusterConfigSet, ConfigSetRequest, Nothing, PinStatus, Status,
+};
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::runner::{play_scene, play_scene_with};
@@ -17,10 +21,13 @@ use ipfs_kit_simulations::scenarios::files::{FILE, FileWriter};
 use ipfs_kit_simulations::scenarios::{LEECHER, WORKERS, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
-use ipfs_kit_simulations::world::net::Outage;
+use ipfs_kit_simulations::world::net::{Conditions, Outage};
+use ipfs_kit_store::disk::DirFault;
 
 /// After this long only the holders have a block.
 const COLLECTED_MS: u64 = 200_000;
+const ONE_MASTER: [(&str, Role); 4] =
+    [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("w3", Role::Worker)];
 
 /// The codes of a pin's layouts, and whether it is split.
 fn form(stage: &Stage, cid: &Cid) -> (Vec<String>, bool) {
@@ -44,9 +51,7 @@ async fn add(stage: &mut Stage, at: HostId, content: Content, code: &str) -> Res
 
 /// After the first, the second, and every further log entry of a conversion, all machines lose power.
 fn convert_with_crashes(from: Option<&str>, to: Option<&'static str>) {
-    let members =
-        [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("w3", Role::Worker)];
-    play_scene_with(&members, 7, async |stage| {
+    play_scene_with(&ONE_MASTER, 7, async |stage| {
         story::gather(stage).await?;
         let cluster = stage.cluster.clone();
         for entries in 0.. {
@@ -67,7 +72,7 @@ fn convert_with_crashes(from: Option<&str>, to: Option<&'static str>) {
                 stage.step().await?;
             }
             let was_done = form(stage, &cid) == wanted;
-            (0..members.len())
+            (0..ONE_MASTER.len())
                 .for_each(|host| cluster.borrow_mut().crash(HostId(host), Outage::Power));
             convergence::heal(&mut cluster.borrow_mut());
             stage.until("rest after the crash", REST_MS, at_rest).await?;
@@ -132,9 +137,7 @@ fn the_shards_of_one_lost_worker_after_the_other_are_rebuilt() {
 /// Each round commits until a crash, which comes one log entry later than the one before. That also reaches compactions.
 #[test]
 fn spread_files_keep_every_write_despite_a_crash_at_any_step() {
-    let members =
-        [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("w3", Role::Worker)];
-    play_scene_with(&members, 10, async |stage| {
+    play_scene_with(&ONE_MASTER, 10, async |stage| {
         story::gather(stage).await?;
         let cluster = stage.cluster.clone();
         let request = ConfigSetRequest {
@@ -156,7 +159,7 @@ fn spread_files_keep_every_write_despite_a_crash_at_any_step() {
             while stage.checkers().newest() < until && !write.is_finished() {
                 stage.step().await?;
             }
-            (0..members.len())
+            (0..ONE_MASTER.len())
                 .for_each(|host| cluster.borrow_mut().crash(HostId(host), Outage::Power));
             convergence::heal(&mut cluster.borrow_mut());
             stage.until("rest after the crash", REST_MS, at_rest).await?;
@@ -172,5 +175,123 @@ fn spread_files_keep_every_write_despite_a_crash_at_any_step() {
         assert!(stage.ledger.borrow().files.len() >= 36);
         assert!((2..12).contains(&layouts.len()) && groups_max < 50, "{layouts:?}, {groups_max}");
         convergence::run(stage, None).await
+    });
+}
+
+/// What `pin status` says of the pin's only layout, if it answers.
+async fn tolerated(stage: &mut Stage, at: HostId, cid: &Cid) -> Result<Option<u16>, Broken> {
+    let (cluster, request) = (stage.cluster.clone(), CidRequest { cid: cid.clone() });
+    let asked = client::ask(&cluster, at, "show the pin", |node| async move {
+        api::run::<PinStatus>(&*node, request).await
+    });
+    Ok(stage.during(asked).await?.ok().map(|it| it.layouts[0].tolerates.expect("it is readable")))
+}
+
+/// For longer than a lease, and less long than it takes to lose the holder, every master that answers counts it as down.
+async fn assert_none_tolerated(stage: &mut Stage, cid: &Cid) -> Result<(), Broken> {
+    let (until_ms, mut answers) = (stage.now_ms() + 14_000, 0);
+    while stage.now_ms() < until_ms {
+        let masters = stage.cluster.borrow().running_masters();
+        for master in masters {
+            let said = tolerated(stage, master, cid).await?;
+            assert!(said.is_none_or(|it| it == 0), "{master}, {} ms", stage.now_ms());
+            answers += said.iter().count();
+        }
+        stage.pass(100).await?;
+    }
+    assert!(answers > 20, "{answers}");
+    Ok(())
+}
+
+#[test]
+fn a_new_leader_does_not_count_a_holder_that_was_away() {
+    play_scene(11, async |stage| {
+        story::gather(stage).await?;
+        let cid = add(stage, HostId(0), Content::of_crumbs(stage.seed, 0, 8), "2+1").await?;
+        stage.until("rest after the add", REST_MS, at_rest).await?;
+        assert_eq!(tolerated(stage, HostId(0), &cid).await?, Some(1));
+        // Its connections stay.
+        stage.cluster.borrow().freeze(WORKERS[0]);
+        stage.pass(13_000).await?;
+        let (leader, _) = stage.cluster.borrow().leader().unwrap();
+        stage.cluster.borrow_mut().crash(leader, Outage::Process);
+        assert_none_tolerated(stage, &cid).await
+    });
+}
+
+#[test]
+fn a_restarted_master_does_not_count_a_holder_that_is_down() {
+    play_scene_with(&ONE_MASTER, 12, async |stage| {
+        story::gather(stage).await?;
+        let (master, cluster) = (HostId(0), stage.cluster.clone());
+        let cid = add(stage, master, Content::of_crumbs(stage.seed, 0, 8), "2+1").await?;
+        stage.until("rest after the add", REST_MS, at_rest).await?;
+        cluster.borrow_mut().crash(master, Outage::Process);
+        cluster.borrow_mut().crash(HostId(1), Outage::Process);
+        cluster.borrow_mut().start(master);
+        assert_none_tolerated(stage, &cid).await
+    });
+}
+
+/// The workers have long since backed off from dialling it.
+#[test]
+fn a_restarted_master_counts_the_workers_that_are_up() {
+    play_scene(14, async |stage| {
+        story::gather(stage).await?;
+        let cluster = stage.cluster.clone();
+        let follower = HostId((cluster.borrow().leader().unwrap().0.0 + 1) % 3);
+        cluster.borrow_mut().crash(follower, Outage::Process);
+        stage.pass(20_000).await?;
+        cluster.borrow_mut().start(follower);
+        stage.pass(2_500).await?;
+        let asked = client::ask(&cluster, follower, "show its status", |node| async move {
+            api::run::<Status>(&*node, Nothing {}).await
+        });
+        assert_eq!(stage.during(asked).await?.unwrap().view.unwrap().away, 0);
+        Ok(())
+    });
+}
+
+/// A paused leader applies both at once, so the checkers get no step between the two here.
+#[test]
+fn a_loss_right_after_a_release_is_no_early_release() {
+    play_scene_with(&ONE_MASTER, 13, async |stage| {
+        let cluster = stage.cluster.clone();
+        cluster.borrow().world.hosts().iter().for_each(|host| host.disk.add_dirs().unwrap());
+        story::gather(stage).await?;
+        let cid =
+            story::add_content(stage, HostId(0), Content::of_crumbs(stage.seed, 0, 8)).await?;
+        stage.until("rest before the conversion", REST_MS, at_rest).await?;
+        let slow = Conditions { delay_min_ms: 20, delay_max_ms: 20, ..Conditions::healthy() };
+        cluster.borrow().world.net.set_conditions(slow);
+        stage.during(client::convert(&cluster, HostId(0), &cid, Some("2+1"), 2)).await?.unwrap();
+        stage.step().await?;
+        assert_eq!(form(stage, &cid), (vec!["2+1".to_owned()], false));
+        let (_, leader) = cluster.borrow().leader().unwrap();
+        let lacks_holder = || {
+            leader.state(|state| {
+                let mut parts = state.layouts().of(&cid).flat_map(|(_, it)| it.parts());
+                parts.any(|it| {
+                    state.pins()[it]
+                        .read()
+                        .replicas
+                        .values()
+                        .all(|it| it.state == ReplicaState::Assigned)
+                })
+            }) == Some(true)
+        };
+        let without_steps = async |is_done: &dyn Fn() -> bool| {
+            for _ in 0..REST_MS {
+                if is_done() {
+                    return;
+                }
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            panic!("it did not happen");
+        };
+        without_steps(&|| form(stage, &cid).1).await;
+        cluster.borrow().world.host(HostId(1)).disk.fail_dir(Some(DirFault::Unmounted));
+        without_steps(&lacks_holder).await;
+        stage.step().await
     });
 }

@@ -4,7 +4,8 @@
 //! member is declared lost; its next heartbeat brings it back. Only these changes are committed, never a
 //! heartbeat.
 //!
-//! - A new leader has heard nobody yet: everyone gets a full lease and grace from that moment.
+//! - A new leader has heard nobody yet: everyone gets a full lease and grace from that moment. Who was away stays so
+//!   until it is heard.
 //! - A leader that was itself asleep (a paused process, a stopped machine) blames nobody for the silence.
 //! - A member that is leaving stays so, however silent: declaring it lost would undo the operator's word.
 //! - Of two live runs with one identity, the one that was there first stays, as long as its heartbeats go
@@ -54,6 +55,8 @@ pub enum Input {
         own: NodeId,
         /// All members as committed.
         members: Vec<(NodeId, Liveness)>,
+        /// Those that the last leader did not hear of.
+        away: BTreeSet<NodeId>,
     },
     /// It leads no more.
     LostLeadership,
@@ -213,7 +216,7 @@ pub struct FailureDetector {
     config: Config,
     own: Option<NodeId>,
     sessions: BTreeMap<NodeId, Session>,
-    /// Whose lease had ended at the last look at everybody, and who was not heard since.
+    /// Whose lease has ended, under this leader or the last, and who was not heard since.
     away: BTreeSet<NodeId>,
     /// When to look at everybody again.
     due_ms: u64,
@@ -246,7 +249,10 @@ impl FailureDetector {
         }
         self.stepped_ms = now_ms;
         match input {
-            Input::BecameLeader { own, members } => self.lead(now_ms, own, members),
+            Input::BecameLeader { own, members, away } => {
+                self.away = away;
+                self.lead(now_ms, own, members);
+            }
             Input::LostLeadership => *self = Self::new(self.config),
             Input::Heartbeat { node, incarnation, addrs } => {
                 let answer = self.hear(now_ms, node, incarnation, addrs, out);
@@ -397,10 +403,10 @@ impl FailureDetector {
         let Config { grace_ms, interval_ms, proposal_timeout_ms, .. } = self.config;
         // At least once an interval, so that a gap is told from patience.
         self.due_ms = now_ms.saturating_add(interval_ms.max(1));
-        self.away.clear();
+        let was_away = std::mem::take(&mut self.away);
         for (node, session) in &mut self.sessions {
             let is_own = self.own == Some(*node);
-            let there = is_own || now_ms < session.lease_ends_ms;
+            let there = is_own || (now_ms < session.lease_ends_ms && !was_away.contains(node));
             let lost_ms = session.lease_ends_ms.saturating_add(grace_ms);
             let answer = match session.committed {
                 Liveness::Lost if is_own || (there && session.run.is_some()) => {

@@ -135,7 +135,7 @@ async fn segments_to_extend(
 async fn have_described(ctx: &Context, mut flush: Flush) -> Result<Flush, Failure> {
     let view = ctx.view();
     let (mut holders, mut flush) = index_work(ctx, move || Ok((flush.questions()?, flush))).await?;
-    let (away, begun) = (ctx.away(), Instant::now());
+    let (away, begun) = (ctx.judged_away(), Instant::now());
     let is_present =
         |node: &NodeId| view.read(|it| it.members().get(node).is_some_and(Member::is_present));
     holders.retain(|node, _| is_present(node) && !away.contains(node));

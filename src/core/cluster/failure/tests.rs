@@ -19,7 +19,7 @@ impl Bench {
     fn leading(others: Liveness) -> Self {
         let mut bench = Self { detector: FailureDetector::new(CONFIG), now_ms: 50_000, wake_ms: 0 };
         let members = vec![(LEADER, Liveness::Alive), (OTHER, others)];
-        let out = bench.step(Input::BecameLeader { own: LEADER, members });
+        let out = bench.step(Input::BecameLeader { own: LEADER, members, away: BTreeSet::new() });
         assert!(out.is_empty(), "{out:?}");
         bench
     }
@@ -113,6 +113,19 @@ fn a_new_leader_grants_everyone_a_full_lease_and_grace() {
     let seen = bench.pass(CONFIG.lease_ms + CONFIG.grace_ms);
     assert_eq!(seen[0].0, began_ms + CONFIG.lease_ms + CONFIG.grace_ms);
     assert_eq!(bench.detector.heard_ms_ago(OTHER, bench.now_ms), None);
+}
+
+#[test]
+fn a_member_stays_away_under_a_new_leader_until_it_is_heard() {
+    let mut bench = Bench::leading(Liveness::Alive);
+    let members = vec![(LEADER, Liveness::Alive), (OTHER, Liveness::Alive)];
+    bench.step(Input::BecameLeader { own: LEADER, members, away: [LEADER, OTHER].into() });
+    assert_eq!(bench.detector.away(), &[OTHER].into());
+    assert_eq!(bench.pass(CONFIG.lease_ms + CONFIG.grace_ms - 1), [], "it is not lost sooner");
+    assert_eq!(bench.detector.away(), &[OTHER].into());
+    bench.hear(1);
+    bench.pass(CONFIG.interval_ms);
+    assert_eq!(bench.detector.away(), &[].into());
 }
 
 #[test]
