@@ -211,7 +211,7 @@ fn finish<W: Write>(
         session.say(NOT_PINNED);
         return Ok(Done::Fully);
     }
-    if let Some(gateway) = session.gateway() {
+    if let Some(gateway) = session.gateway().filter(|_| !added.private) {
         session.say(&format!("{gateway}/ipfs/{}", added.root));
     }
     super::pin::report_dropped(session, &added.root, &added.dropped);

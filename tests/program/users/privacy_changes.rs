@@ -123,6 +123,16 @@ async fn a_member_that_was_down_serves_only_cached_blocks_that_are_still_public(
 }
 
 #[tokio::test]
+async fn only_a_public_add_prints_a_gateway_link() {
+    let place = Place::new();
+    let node = place.node_with("n", &[], &GATEWAY).await;
+    let public = node.run(&["add", &file(&place, "public")]).await;
+    assert!(public.stderr.contains("/ipfs/"), "{public:?}");
+    let private = node.run(&["add", "--private", &file(&place, "private")]).await;
+    assert!(private.status.success() && !private.stderr.contains("/ipfs/"), "{private:?}");
+}
+
+#[tokio::test]
 async fn no_private_pin_is_removed_if_the_public_one_cannot_be() {
     let place = Place::new();
     let node = place.node("n", &[]).await;
