@@ -1,7 +1,6 @@
 //! Finds blocks in parts, on a master. It reads the lists of each group once, as soon as the group is added.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -66,13 +65,12 @@ pub(crate) async fn read_lists(service: &Layouts) {
         let next = service
             .locator
             .write(|it| Vec::from_iter(it.unread.drain(..it.unread.len().min(READ_AT_ONCE))));
-        let (connected, mut retried) = (Arc::new(connected_holders(service)), 0);
+        let (arrivals, mut retried) = (count_arrivals(service), 0);
         let next = if next.is_empty() {
             service.located_at.write(|at| *at = Some(revision));
             // Only a few lists that were not available are tried between new ones.
-            let is_due = |it: &&FailedLists| {
-                it.retry_at <= Instant::now() || !connected.is_subset(&it.connected)
-            };
+            let is_due =
+                |it: &&FailedLists| it.retry_at <= Instant::now() || it.arrivals < arrivals;
             let due = service.failed_lists.read(|failed| {
                 Vec::from_iter(
                     failed.iter().take(READ_AT_ONCE).take_while(is_due).map(|it| it.group),
@@ -87,11 +85,7 @@ pub(crate) async fn read_lists(service: &Layouts) {
             let read = join_all(next.iter().map(|group| read_one(service, *group))).await;
             let retry_at = Instant::now() + RETRY_EVERY;
             let unread = next.into_iter().zip(read).filter(|(_, is_read)| !is_read);
-            let unread = unread.map(|(group, _)| FailedLists {
-                group,
-                retry_at,
-                connected: Arc::clone(&connected),
-            });
+            let unread = unread.map(|(group, _)| FailedLists { group, retry_at, arrivals });
             service.failed_lists.write(|failed| {
                 failed.drain(..retried);
                 failed.extend(unread);
@@ -141,21 +135,27 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
     true
 }
 
-fn connected_holders(service: &Layouts) -> BTreeSet<NodeId> {
+/// How often a master or worker was found newly connected.
+fn count_arrivals(service: &Layouts) -> u64 {
     let connected = service.ctx.cluster.outlook.peers.connected().into_iter();
-    service.ctx.view().read(|view| {
+    let now: BTreeSet<NodeId> = service.ctx.view().read(|view| {
         let may_hold = |node: &NodeId| {
             view.members().get(node).is_some_and(|it| it.spec.role != Role::Leecher)
         };
         connected.filter(may_hold).collect()
+    });
+    service.connected.write(|(before, count)| {
+        *count += u64::from(!now.is_subset(before));
+        *before = now;
+        *count
     })
 }
 
 /// Whether a member has connected since some lists were not available, as when a master starts before the workers. Only
 /// then do such lists hold up a request.
 fn has_lists_to_retry(service: &Layouts) -> bool {
-    let before = service.failed_lists.read(|failed| Some(Arc::clone(&failed.front()?.connected)));
-    before.is_some_and(|before| !connected_holders(service).is_subset(&before))
+    let before = service.failed_lists.read(|failed| Some(failed.front()?.arrivals));
+    before.is_some_and(|before| before < count_arrivals(service))
 }
 
 /// Another claim would take a part's other blocks out of the places that they are restricted to.
@@ -239,7 +239,8 @@ impl Handles<ops::LayoutLocate, Caller> for Layouts {
             }
             let mut located = locations(self, &cids, for_reuse);
             let found = located.blocks.iter().take_while(|it| !it.is_empty()).count();
-            if has_tried_all && !may_retry || !for_reuse && (!waits || found == cids.len()) {
+            let has_all = found == cids.len();
+            if has_tried_all && (has_all || !may_retry) || !for_reuse && (has_all || !waits) {
                 return Ok(located);
             }
             if Instant::now() >= until {

@@ -38,8 +38,8 @@ pub(crate) struct Retry {
 pub(crate) struct FailedLists {
     pub(crate) group: u32,
     pub(crate) retry_at: Instant,
-    /// The masters and workers that were connected when the attempt began.
-    pub(crate) connected: Arc<BTreeSet<NodeId>>,
+    /// How often holders had connected when the attempt began.
+    pub(crate) arrivals: u64,
 }
 
 pub struct Layouts {
@@ -50,6 +50,8 @@ pub struct Layouts {
     pub(crate) located_at: Shared<Option<u64>>,
     /// In the order of their last attempt.
     pub(crate) failed_lists: Shared<VecDeque<FailedLists>>,
+    /// The masters and workers that were last seen connected, and how often there were new ones among them.
+    pub(crate) connected: Shared<(BTreeSet<NodeId>, u64)>,
     /// A request waits for another attempt at them.
     pub(crate) lists_wanted: Notify,
     /// Until when readers that can ask all members do so, because no master has answered.
@@ -73,6 +75,7 @@ impl Layouts {
             locator: Shared::default(),
             located_at: Shared::default(),
             failed_lists: Shared::default(),
+            connected: Shared::default(),
             lists_wanted: Notify::new(),
             unlocated_until: Shared::default(),
             groups: Shared::default(),
