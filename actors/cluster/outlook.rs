@@ -74,13 +74,13 @@ impl Outlook {
             && self.check_quorum().is_ok()
     }
 
-    /// Members that are not known to be up, and do not count as lost yet. Answers to users and safety checks go by this.
+    /// Members that are not known to be up, and do not count as lost yet. Answers to users go by this, and whatever relies on their replicas.
     pub fn away(&self) -> BTreeSet<NodeId> {
         &self.judged_away() | &self.unconfirmed()
     }
 
     /// Members that are not heard of now and do not count as lost yet: by the leader's word, and without one
-    /// by this node's own connections. Work is routed and moved by this, so that a master's restart moves none.
+    /// by this node's own connections. Whatever relies on a member's absence goes by this.
     pub fn judged_away(&self) -> BTreeSet<NodeId> {
         match self.check_quorum() {
             Ok(()) => self.away.read(Clone::clone),

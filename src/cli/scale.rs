@@ -192,7 +192,16 @@ async fn retire_once_down<W: Write>(
     loop {
         let now = session.client.run::<ops::NodeShow>(&request(member)).await?;
         if now.away || now.liveness == Liveness::Lost {
-            return Ok(session.client.run::<ops::NodeRetire>(&request(member)).await?);
+            match session
+                .client
+                .run::<ops::NodeRetire>(&request(member))
+                .await
+                .map_err(CliError::from)
+            {
+                // A new leader shows it as away before it is sure.
+                Err(error) if error.code() == Code::Conflict => {}
+                ended => return ended,
+            }
         }
         tokio::time::sleep(POLL).await;
     }

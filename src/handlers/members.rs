@@ -2,6 +2,7 @@
 
 pub(crate) mod leaving;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
@@ -29,6 +30,10 @@ const LEAVE_RAFT_WITHIN: Duration = Duration::from_secs(10);
 
 /// A member with what only this leader knows of it.
 pub(crate) fn node_info(ctx: &Context, node: NodeId) -> Option<NodeInfo> {
+    describe(ctx, node, &ctx.away())
+}
+
+fn describe(ctx: &Context, node: NodeId, away: &BTreeSet<NodeId>) -> Option<NodeInfo> {
     let consensus = ctx.consensus();
     let pins = |state: &ClusterState| Some(state.holding_count(node) as u64);
     let mut info = consensus.state.read(|state| {
@@ -36,7 +41,7 @@ pub(crate) fn node_info(ctx: &Context, node: NodeId) -> Option<NodeInfo> {
     })?;
     info.leader = consensus.leader() == Some(node);
     let cluster = &ctx.cluster;
-    info.away = ctx.away().contains(&node);
+    info.away = away.contains(&node);
     let heard = cluster.heard.read(|heard| heard.get(&node).cloned());
     if let Some(heard) = heard {
         let tells = consensus.state.read(ClusterState::level).has(Feature::RunningRoles);
@@ -194,7 +199,7 @@ impl Handles<ops::NodeRetire, Caller> for Context {
         let node = find_named(self, &request.node)?;
         let member = self.linearizable(|state| state.members().get(&node).cloned()).await?;
         let (member, before) = member.zip(node_info(self, node)).ok_or_else(|| gone(node))?;
-        if member.is_present() && !before.away {
+        if member.is_present() && !self.judged_away().contains(&node) {
             return Err(failure(Code::Conflict, format!("{node} is up"))
                 .hint("stop it first, or use `node.leave`"));
         }
@@ -248,8 +253,10 @@ impl Handles<ops::NodeShow, Caller> for Context {
 impl Handles<ops::NodeLs, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeList, Failure> {
         let ids = self.linearizable(|state| state.members().keys().copied().collect()).await?;
-        let ids: Vec<NodeId> = ids;
-        Ok(NodeList { items: ids.into_iter().filter_map(|node| node_info(self, node)).collect() })
+        let (ids, away): (Vec<NodeId>, _) = (ids, self.away());
+        Ok(NodeList {
+            items: ids.into_iter().filter_map(|node| describe(self, node, &away)).collect(),
+        })
     }
 }
 

@@ -576,7 +576,10 @@ async fn tell_holders(ctx: &Context, pin: &PinInfo) {
     ctx.holdings.changes.mark(&pin.cid);
     let request = CidRequest { cid: pin.cid.clone() };
     let mut calls = Vec::new();
-    for replica in pin.replicas.iter().filter(|it| it.node != cluster.node && !it.away) {
+    let away = ctx.judged_away();
+    for replica in
+        pin.replicas.iter().filter(|it| it.node != cluster.node && !away.contains(&it.node))
+    {
         calls.push(ask_member::<ops::PinRecheck>(cluster, replica.node, &request, TELL_WITHIN));
     }
     join_all(calls).await;

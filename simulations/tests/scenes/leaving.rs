@@ -1,12 +1,13 @@
-//! A master that is leaving is removed from Raft first, and stays a member for as long as its pins can't move.
+//! Members that leave. A master is removed from Raft first, and stays a member for as long as its pins can't move.
 
+use ipfs_kit_actors::api;
 use ipfs_kit_core::ops::{
-    Health, IndexFind, NodeLeave, NodeRequest, Nothing, PinAdd, PinAddRequest, PinLs, PinLsRequest,
-    TableQuery,
+    Health, IndexFind, NodeLeave, NodeRequest, NodeRetire, Nothing, PinAdd, PinAddRequest, PinLs,
+    PinLsRequest, TableQuery,
 };
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_simulations::runner::play_scene;
-use ipfs_kit_simulations::scenarios::story;
+use ipfs_kit_simulations::scenarios::{client, story};
 use ipfs_kit_simulations::world::HostId;
 
 /// Longer than pins take to be replicated and a master to be removed from Raft, in virtual milliseconds.
@@ -42,6 +43,28 @@ fn a_master_that_raft_has_dropped_still_serves_current_reads() {
         assert!(found.items.iter().any(|record| record["root"] == later.to_string()));
         let health = stage.during(leaving.operate::<Health>(Nothing {})).await?.unwrap();
         assert!(health.ready, "{health:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_new_leader_does_not_retire_a_worker_that_it_only_cannot_dial() {
+    play_scene(15, async |stage| {
+        story::gather(stage).await?;
+        let (cluster, worker) = (stage.cluster.clone(), WORKER);
+        let (old, leader) = cluster.borrow().leader().unwrap();
+        let next = HostId((old.0 + 1) % 3);
+        cluster.borrow().world.net.block(next, worker);
+        cluster.borrow().world.net.block(worker, next);
+        stage.pass(30_000).await?;
+        leader.hand_over(cluster.borrow().machine(next).handle().unwrap().node().unwrap());
+        stage.pass(3_000).await?;
+        assert_eq!(cluster.borrow().leader().unwrap().0, next);
+        let asked = client::ask(&cluster, next, "retire w1", |node| async move {
+            api::run::<NodeRetire>(&*node, NodeRequest { node: "w1".into() }).await
+        });
+        let refused = stage.during(asked).await?.unwrap_err();
+        assert!(refused.contains("is up"), "{refused}");
         Ok(())
     });
 }

@@ -56,7 +56,7 @@ pub fn passes_on(own: Role, topic: Topic) -> bool {
 /// Members that one of the two ends keeps a connection to, and that are not connected now. Lost ones don't count.
 #[must_use]
 pub fn missing(own: NodeId, members: &Rows<Member>, connected: &[NodeId]) -> BTreeSet<NodeId> {
-    let kept = kept(own, members);
+    let (kept, connected) = (kept(own, members), BTreeSet::from_iter(connected));
     let is_master = members.get(&own).is_some_and(|member| member.spec.role == Role::Master);
     let missing = members.values().filter(|member| {
         member.id != own

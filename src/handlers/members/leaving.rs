@@ -80,7 +80,7 @@ async fn unassigned_of(ctx: &Context, cluster: &Cluster, node: NodeId) -> Option
 pub(crate) async fn ask_drain_blocker(ctx: &Context, node: NodeId) -> Option<LeaveBlocker> {
     let cluster = &ctx.cluster;
     let (kept, state) = (unassigned_of(ctx, cluster, node).await, &cluster.consensus.state);
-    let away = ctx.away();
+    let away = ctx.judged_away();
     state.read(|state| drain_blocker(state, node, kept, &away))
 }
 
