@@ -200,7 +200,7 @@ impl Handles<ops::NodeRetire, Caller> for Context {
         let member = self.linearizable(|state| state.members().get(&node).cloned()).await?;
         let (member, before) = member.zip(node_info(self, node)).ok_or_else(|| gone(node))?;
         if member.is_present() && !self.judged_away().contains(&node) {
-            return Err(failure(Code::Conflict, format!("{node} is up"))
+            return Err(failure(Code::Conflict, format!("{} is up", member.label()))
                 .hint("stop it first, or use `node.leave`"));
         }
         self.submit_to_see(Op::Member(MemberOp::Retire(Box::new(member))), caller).await?;

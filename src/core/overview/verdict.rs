@@ -4,7 +4,7 @@ use super::Facts;
 use crate::alert::rules::RECOVER_FILES;
 use crate::alert::{Alert, AlertKind};
 use crate::hint::Step;
-use crate::member::Role;
+use crate::member::{RaftStanding, Role};
 use crate::ops::HealthLevel::{self, Critical, Degraded, Healthy, Unknown};
 use crate::ops::{MemberOverview, MemberState, OverviewHealth};
 
@@ -135,6 +135,7 @@ fn members(facts: &Facts) -> Option<OverviewHealth> {
         return problem(Degraded, summary, &remedy).filter(|_| quorum.leader.is_none());
     };
     if quorum.voters_up < quorum.voters && quorum.voters_up <= quorum.needed {
+        let cause = down_of(facts, |row| row.raft == RaftStanding::Voter).unwrap_or(cause);
         let summary = format!("The quorum can't survive another failure because {cause}");
         return problem(Degraded, summary, RESTART);
     }
@@ -164,9 +165,13 @@ fn background(facts: &Facts) -> Option<OverviewHealth> {
 
 /// Which masters and workers are down. Leechers hold nothing, and come and go.
 fn down(facts: &Facts) -> Option<String> {
+    down_of(facts, |row| row.role != Role::Leecher)
+}
+
+fn down_of(facts: &Facts, counts: fn(&MemberOverview) -> bool) -> Option<String> {
     let those = |state: MemberState| {
         let rows = facts.members.iter().map(|it| &it.row);
-        let names = named(rows.filter(|row| row.state == state && row.role != Role::Leecher))?;
+        let names = named(rows.filter(|row| row.state == state && counts(row)))?;
         Some(format!("{names} {state}"))
     };
     match (those(MemberState::Lost), those(MemberState::Away)) {
