@@ -36,7 +36,7 @@ use crate::consensus::ConsensusHandle;
 use crate::deadlines;
 use crate::events::{ConnectionChanged, LeadershipChanged, ViewMoved};
 use crate::node::settings::Newer;
-use crate::ports::Clock;
+use crate::ports::{CallError, Clock};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Answer, Ctx, supervised};
 
@@ -299,14 +299,13 @@ impl Monitoring {
 
     /// Members dial a restarted master again only after a back-off, and until then it would report them as away.
     fn dial_missing(&self, ctx: &mut Ctx<Self>) {
-        let (rpc, within) = (self.deps.rpc.clone(), self.deps.heartbeat);
-        let missing = self.deps.outlook.unconfirmed();
-        if !missing.is_empty() {
-            ctx.task("dial-missing", deadlines::MEMBERS, async move {
-                let call = |node| rpc.call(node, &Request::Alive, within).map(drop);
-                stream::iter(missing).for_each_concurrent(DIALS_AT_ONCE, call).await;
-            });
-        }
+        let (rpc, outlook) = (self.deps.rpc.clone(), self.deps.outlook.clone());
+        ctx.task("dial-missing", deadlines::MEMBERS, async move {
+            outlook.caught_up(Instant::now() + outlook.lease).await;
+            let call = |node| rpc.call(node, &Request::Alive, outlook.interval).map(drop);
+            stream::iter(outlook.unconfirmed()).for_each_concurrent(DIALS_AT_ONCE, call).await;
+            outlook.has_dialled.write(|it| *it = true);
+        });
     }
 
     /// Commits in the background; what fails shows again at the next look.
@@ -448,6 +447,11 @@ impl Handler<HeartbeatCame> for Monitoring {
         let rpc = self.deps.rpc.clone();
         let deadline = self.deps.heartbeat.max(Duration::from_millis(300));
         Answer::later("pass-on-heartbeat", async move {
+            // It may have waited here through a pause of this process, and would revive a member that has died since.
+            match rpc.call(heartbeat.node, &Request::Alive, deadline).await {
+                Err(RpcError::Call(CallError::Busy { .. })) | Ok(_) => {}
+                Err(error) => return Response::Unavailable { reason: error.to_string() },
+            }
             let request = measure::request(heartbeat, probe);
             let passed_on = rpc.call(leader, &request, deadline).await;
             passed_on.unwrap_or_else(|error| Response::Unavailable { reason: error.to_string() })

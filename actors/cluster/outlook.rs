@@ -18,6 +18,7 @@ use crate::shared::{Shared, SharedView};
 
 /// Longer than an election.
 const OUTAGE: Duration = Duration::from_secs(5);
+const POLL: Duration = Duration::from_millis(10);
 
 /// What a node knows beyond the committed state. Clones share it.
 #[derive(Clone)]
@@ -36,6 +37,10 @@ pub struct Outlook {
     pub session: Shared<Option<Session>>,
     /// Whom that leader did not hear of.
     pub away: Shared<BTreeSet<NodeId>>,
+    /// Where the log was at the first answer of this run.
+    pub start_index: Shared<Option<u64>>,
+    /// Whether this master has tried to connect to every member since it started.
+    pub has_dialled: Shared<bool>,
     /// Between two heartbeats.
     pub interval: Duration,
     /// How long a heartbeat is good for.
@@ -99,10 +104,41 @@ impl Outlook {
         }
     }
 
+    /// A node that starts goes through old states of the cluster, with fewer members and pins.
+    pub(crate) fn has_caught_up(&self) -> bool {
+        let start = self.start_index.read(|it| *it);
+        start.is_some_and(|start| self.view.read(|view| view.index()) >= start)
+    }
+
+    /// Whether it has caught up by then.
+    pub(crate) async fn caught_up(&self, deadline: Instant) -> bool {
+        until(deadline, || self.has_caught_up()).await
+    }
+
+    /// Whether members count as away only because this master has just started.
+    pub fn is_dialling(&self) -> bool {
+        self.consensus.status.read(|it| it.running)
+            && !self.has_dialled.read(|it| *it)
+            && !self.unconfirmed().is_empty()
+    }
+
+    /// Gives those dials a moment, so that an answer reports no damage that is not there.
+    pub async fn dialled(&self) {
+        let is_done = || self.consensus.leader().is_none() || !self.is_dialling();
+        until(Instant::now() + 2 * self.interval, is_done).await;
+    }
+
     fn missing(&self) -> BTreeSet<NodeId> {
         let connected = self.peers.connected();
         self.view.read(|view| connections::missing(self.node, view.members(), &connected))
     }
+}
+
+async fn until(deadline: Instant, is_done: impl Fn() -> bool) -> bool {
+    while !is_done() && Instant::now() < deadline {
+        tokio::time::sleep(POLL).await;
+    }
+    is_done()
 }
 
 /// A leader's answer to this node's heartbeat.

@@ -19,6 +19,7 @@ use ipfs_kit_core::rights;
 use ipfs_kit_core::role::probe::Samples;
 use tokio::time::Instant;
 
+use crate::cluster::outlook::Outlook;
 use crate::cluster::rpc::{Rpc, RpcError, unexpected};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
@@ -38,6 +39,7 @@ pub struct Members {
     pub(super) node: NodeId,
     pub(super) rpc: Rpc,
     pub(super) view: SharedView,
+    pub(super) outlook: Outlook,
     /// Whether this node was ever told who is there. One that has just joined knows those who let it in.
     told: Signal,
     silences: Shared<Silences>,
@@ -62,7 +64,7 @@ impl Members {
     pub fn new(
         node: NodeId,
         rpc: Rpc,
-        view: SharedView,
+        outlook: Outlook,
         told: Signal,
         rates: Shared<Samples>,
     ) -> Self {
@@ -70,7 +72,8 @@ impl Members {
         Self {
             node,
             rpc,
-            view,
+            view: outlook.view.clone(),
+            outlook,
             told,
             silences,
             rates,
@@ -91,6 +94,11 @@ impl Members {
             tracing::debug!("nobody has told this node who is there");
         }
         told.is_ok()
+    }
+
+    /// Whether this node has caught up with the cluster. It waits for that only just after the start.
+    pub async fn caught_up(&self) -> bool {
+        self.outlook.caught_up(self.since + Duration::from_millis(TOLD_MS)).await
     }
 
     /// What a fetch wants next.

@@ -228,6 +228,9 @@ impl Handles<ops::LayoutLocate, Caller> for Layouts {
         let is_hidden =
             |cid: &Cid| cid.audience().is_some_and(|it| !may_read(&self.ctx, caller, it));
         cids.truncate(cids.iter().position(is_hidden).unwrap_or(cids.len()));
+        if waits || for_reuse {
+            self.ctx.cluster.outlook.dialled().await;
+        }
         let revision = self.ctx.consensus().state.read(|state| state.layouts().revision());
         let until = Instant::now() + READ_WITHIN;
         loop {

@@ -132,6 +132,8 @@ impl ClusterPart {
             peers: Arc::clone(&peers),
             session: Shared::new(None),
             away: Shared::new(BTreeSet::new()),
+            start_index: Shared::new(None),
+            has_dialled: Shared::new(false),
             interval: Duration::from_millis(timing.heartbeat_ms),
             lease: Duration::from_millis(timing.lease_ms),
             since: Instant::now(),
@@ -260,7 +262,7 @@ impl ClusterPart {
             rebalancing: rebalancing.clone(),
             bugs: bugs.clone(),
         };
-        let members = Members::new(node, rpc.clone(), view.clone(), told, rates);
+        let members = Members::new(node, rpc.clone(), outlook.clone(), told, rates);
         let transfer = Transfer {
             members: members.clone(),
             blocks: stores.blocks.clone(),

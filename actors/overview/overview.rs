@@ -64,6 +64,7 @@ fn contact(cluster: &Cluster, read_at: Option<Instant>) -> Contact {
         leader: cluster.guide.leader().filter(|_| no_quorum.is_none()),
         term: cluster.guide.term(),
         no_quorum,
+        is_dialling: cluster.outlook.is_dialling(),
         away: cluster.outlook.away(),
         age_ms: millis(read_at.or(session_at).unwrap_or(cluster.outlook.since).elapsed()),
     }

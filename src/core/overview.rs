@@ -42,6 +42,8 @@ pub struct Contact {
     pub no_quorum: Option<NoQuorum>,
     /// Members that are unresponsive, but not yet considered lost.
     pub away: BTreeSet<NodeId>,
+    /// This master has just started, and some of them are away only because it has not dialled them yet.
+    pub is_dialling: bool,
     /// Milliseconds since the leader's readings arrived or, if there are none, since a leader last responded.
     pub age_ms: u64,
 }
@@ -102,7 +104,8 @@ impl Facts {
             repairs_queued: readings.repairs_queued,
             repair_paused: readings.repair_paused,
             rebalance: readings.rebalance,
-            is_behind: contact.age_ms > CURRENT_MS
+            is_behind: contact.is_dialling
+                || contact.age_ms > CURRENT_MS
                 || readings.index.saturating_sub(state.index()) > READY_LAG_MAX,
             contact: Some(contact),
             ..Self::default()

@@ -158,6 +158,7 @@ pub async fn pin_status(
     request: CidRequest,
     caller: Caller,
 ) -> Result<PinInfo, Failure> {
+    ctx.cluster.outlook.dialled().await;
     let away = ctx.away();
     let pin = ctx
         .linearizable(|state| pin_of(state, &away, &request.cid, caller.principal.visibility()))
@@ -356,6 +357,7 @@ impl Handles<ops::PinKnown, Caller> for Context {
 
 impl Handles<ops::PinLs, Caller> for Context {
     async fn handle(&self, request: PinLsRequest, caller: Caller) -> Result<PinPage, Failure> {
+        self.cluster.outlook.dialled().await;
         let away = self.away();
         self.linearizable(|state| {
             query::visible_page(state, &away, &request, caller.principal.visibility())

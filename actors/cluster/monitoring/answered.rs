@@ -35,6 +35,12 @@ impl Handler<Answered> for Monitoring {
                     .outlook
                     .session
                     .write(|it| *it = Some(Session::renewed(*it, beacon.index, interval)));
+                // A leader's view may lag behind its own state.
+                let applied = || self.deps.consensus.state.read(|state| state.index());
+                if self.deps.outlook.start_index.read(Option::is_none) {
+                    let start = if self.leading { applied() } else { beacon.index };
+                    self.deps.outlook.start_index.write(|it| *it = Some(start));
+                }
                 self.deps.outlook.away.write(|shown| *shown = away.into_iter().collect());
                 if answered.master != self.deps.node {
                     self.note_accepted();

@@ -141,7 +141,20 @@ impl Source for OnMembers {
     }
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
-        ask_members(&self.members, &*self.executor, wanted, Some(&self.parts)).boxed_local()
+        Box::pin(async move {
+            let ask = || ask_members(&self.members, &*self.executor, wanted, Some(&self.parts));
+            let had_caught_up = self.members.outlook.has_caught_up();
+            let found = ask().await?;
+            let has_first = found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first());
+            if had_caught_up || has_first || wanted.config.asks != Asks::Everybody {
+                return Ok(found);
+            }
+            // The holder may be a member that this node did not know of yet.
+            match self.members.caught_up().await {
+                true => ask().await,
+                false => Ok(Found { asked: with_unknown(found.asked, false), ..found }),
+            }
+        })
     }
 }
 

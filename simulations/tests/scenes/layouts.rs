@@ -220,6 +220,49 @@ fn a_new_leader_does_not_count_a_holder_that_was_away() {
 }
 
 #[test]
+fn a_master_that_was_paused_revives_no_holder_with_an_old_heartbeat() {
+    play_scene(11, async |stage| {
+        story::gather(stage).await?;
+        let cid = add(stage, HostId(0), Content::of_crumbs(stage.seed, 0, 8), "2+1").await?;
+        stage.until("rest after the add", REST_MS, at_rest).await?;
+        let cluster = stage.cluster.clone();
+        let (leader, _) = cluster.borrow().leader().unwrap();
+        let (relay, third) = (HostId((leader.0 + 1) % 3), HostId((leader.0 + 2) % 3));
+        for master in [leader, third] {
+            cluster.borrow().world.net.block(WORKERS[0], master);
+        }
+        stage.pass(30_000).await?;
+        assert_eq!(tolerated(stage, leader, &cid).await?, Some(1));
+        cluster.borrow().freeze(relay);
+        stage.pass(5_000).await?;
+        cluster.borrow_mut().crash(WORKERS[0], Outage::Process);
+        stage.pass(8_000).await?;
+        cluster.borrow().thaw(relay);
+        stage.pass(3_000).await?;
+        assert_eq!(tolerated(stage, leader, &cid).await?, Some(0));
+        Ok(())
+    });
+}
+
+#[test]
+fn a_master_that_has_just_started_calls_no_pin_damaged() {
+    play_scene_with(&ONE_MASTER, 17, async |stage| {
+        story::gather(stage).await?;
+        let (master, cluster) = (HostId(0), stage.cluster.clone());
+        let cid = add(stage, HostId(1), Content::of_crumbs(stage.seed, 0, 8), "2+1").await?;
+        stage.until("rest after the add", REST_MS, at_rest).await?;
+        cluster.borrow_mut().crash(master, Outage::Power);
+        stage.pass(5_000).await?;
+        let slow = Conditions { delay_min_ms: 50, delay_max_ms: 50, ..Conditions::healthy() };
+        cluster.borrow().world.net.set_conditions(slow);
+        cluster.borrow_mut().start(master);
+        stage.until("a leader", REST_MS, |it| it.leader().ok_or("nobody leads".into())).await?;
+        assert_eq!(tolerated(stage, master, &cid).await?, Some(1));
+        Ok(())
+    });
+}
+
+#[test]
 fn a_restarted_master_does_not_count_a_holder_that_is_down() {
     play_scene_with(&ONE_MASTER, 12, async |stage| {
         story::gather(stage).await?;

@@ -157,6 +157,14 @@ fn without_a_quorum_the_last_known_state_has_its_age() {
 }
 
 #[test]
+fn a_master_that_has_not_dialled_the_members_yet_reports_no_damage() {
+    let (world, dialled) = (replicated(), contact(&[2, 3]));
+    let level = |contact| overview(&facts(&world, contact, 0)).health.level;
+    assert_eq!(level(Contact { is_dialling: true, ..dialled.clone() }), HealthLevel::Unknown);
+    assert_eq!(level(dialled), HealthLevel::Critical);
+}
+
+#[test]
 fn an_alert_degrades_the_health_unless_it_is_silenced_or_the_counters_know_better() {
     let world = replicated();
     let level = |kind, silenced| {
