@@ -132,15 +132,15 @@ fn allocations(query: &Query, peers: &Peers) -> Result<BTreeSet<NodeId>, Failure
     Ok(nodes)
 }
 
-/// Adds members until there are `target`, because a constraint excludes all others. Workers come first, then those
-/// that are up, and then those with the fewest pins.
+/// Adds members until there are `target`, because a constraint excludes all others. Those that are up come first,
+/// then workers, and then those with the fewest pins.
 fn fill(nodes: &mut BTreeSet<NodeId>, peers: &Peers, target: usize) {
     let mut others: Vec<&NodeInfo> = peers.members.values().collect();
     others.retain(|member| {
         let may_hold = member.role != Role::Leecher && member.cordon.is_none();
         member.liveness == Liveness::Alive && may_hold && !nodes.contains(&member.node)
     });
-    others.sort_by_key(|member| (member.role != Role::Worker, member.away, member.pins));
+    others.sort_by_key(|member| (member.away, member.role != Role::Worker, member.pins));
     others.truncate(target.saturating_sub(nodes.len()));
     nodes.extend(others.iter().map(|member| member.node));
 }

@@ -5,7 +5,7 @@ use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::ops::PinAddRequest;
 use serde_json::{Value, json};
 
-use super::{Api, claim, own_claims, pin};
+use super::{Api, claim, member, own_claims, pin};
 
 fn states(status: &Value) -> Value {
     let peers = status["peer_map"].as_object().unwrap().iter();
@@ -47,6 +47,20 @@ async fn named_peers_come_first_and_never_lower_the_replication_factor() {
             serde_json::from_value(api.calls("pin.add").pop().unwrap()).unwrap();
         let allowed: Vec<u64> = request.constraint.nodes.iter().map(|node| node.0).collect();
         assert_eq!((allowed.as_slice(), request.replicas_max), (nodes, Some(target)), "{query}");
+    }
+}
+
+#[tokio::test]
+async fn a_member_that_is_away_is_allocated_last() {
+    let api = Api::start().await;
+    let mut away = member(2);
+    (away["role"], away["away"]) = (json!("worker"), json!(true));
+    api.node.answer("node.known", Ok(json!({ "items": [member(1), away, member(3)] })));
+    api.node.answer("pin.add", Ok(pin("a", &[claim(0, "ipfs-cluster")])));
+    for (factor, nodes) in [(2, json!([1, 3])), (3, json!([1, 2, 3]))] {
+        let path = format!("POST /pins/{}?user-allocations=p3&replication={factor}", cid("a"));
+        assert_eq!(api.send(&path).await.status, 200);
+        assert_eq!(api.calls("pin.add").pop().unwrap()["constraint"]["nodes"], nodes);
     }
 }
 
