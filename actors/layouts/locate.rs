@@ -228,11 +228,11 @@ impl Handles<ops::LayoutLocate, Caller> for Layouts {
         let is_hidden =
             |cid: &Cid| cid.audience().is_some_and(|it| !may_read(&self.ctx, caller, it));
         cids.truncate(cids.iter().position(is_hidden).unwrap_or(cids.len()));
+        let until = Instant::now() + READ_WITHIN;
         if waits || for_reuse {
             self.ctx.cluster.outlook.dialled().await;
         }
         let revision = self.ctx.consensus().state.read(|state| state.layouts().revision());
-        let until = Instant::now() + READ_WITHIN;
         loop {
             // In this order, so that no list is missed that is read or fails meanwhile.
             let has_tried_all = self.located_at.read(|at| *at >= Some(revision));

@@ -189,19 +189,19 @@ async fn retire_once_down<W: Write>(
 ) -> Result<NodeInfo, CliError> {
     let mut progress = session.progress("removing", None);
     progress.stage(format!("waiting for {} to stop", whom(member)));
+    let mut down_for = Duration::ZERO;
     loop {
         let now = session.client.run::<ops::NodeShow>(&request(member)).await?;
         if now.away || now.liveness == Liveness::Lost {
-            match session
-                .client
-                .run::<ops::NodeRetire>(&request(member))
-                .await
-                .map_err(CliError::from)
-            {
+            let retired = session.client.run::<ops::NodeRetire>(&request(member)).await;
+            match retired.map_err(CliError::from) {
                 // A new leader shows it as away before it is sure.
-                Err(error) if error.code() == Code::Conflict => {}
+                Err(error) if error.code() == Code::Conflict && down_for < RETRY_FOR => {}
                 ended => return ended,
             }
+            down_for += POLL;
+        } else {
+            down_for = Duration::ZERO;
         }
         tokio::time::sleep(POLL).await;
     }
