@@ -57,7 +57,8 @@ async fn a_member_that_is_away_is_allocated_last() {
     (away["role"], away["away"]) = (json!("worker"), json!(true));
     api.node.answer("node.known", Ok(json!({ "items": [member(1), away, member(3)] })));
     api.node.answer("pin.add", Ok(pin("a", &[claim(0, "ipfs-cluster")])));
-    for (factor, nodes) in [(2, json!([1, 3])), (3, json!([1, 2, 3]))] {
+    // The first request takes the default list of members.
+    for (factor, nodes) in [(1, json!([3])), (2, json!([1, 3])), (3, json!([1, 2, 3]))] {
         let path = format!("POST /pins/{}?user-allocations=p3&replication={factor}", cid("a"));
         assert_eq!(api.send(&path).await.status, 200);
         assert_eq!(api.calls("pin.add").pop().unwrap()["constraint"]["nodes"], nodes);
