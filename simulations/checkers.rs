@@ -10,7 +10,7 @@ mod layouts;
 mod leases;
 mod moves;
 mod raft;
-pub mod releases;
+mod releases;
 pub mod remotes;
 pub mod rest;
 mod roles;

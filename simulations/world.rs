@@ -8,6 +8,7 @@ pub mod executor;
 pub mod jobs;
 pub mod machine;
 pub mod net;
+pub mod releases;
 pub mod remote;
 pub mod webhook;
 
@@ -26,8 +27,8 @@ use self::executor::SimExecutor;
 use self::jobs::{JobRecord, SimJobs};
 use self::machine::SimMachine;
 use self::net::{Conditions, Outage, SimNetwork, SimPort};
+use self::releases::Releases;
 use self::remote::SimRemote;
-use crate::checkers::releases::Releases;
 use crate::rng::Rng;
 use crate::trace::Trace;
 

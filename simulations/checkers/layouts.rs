@@ -9,7 +9,7 @@ use ipfs_kit_content::cid::Block;
 use ipfs_kit_core::claim::Claim;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::Violation;
-use ipfs_kit_core::layout::{Layout, LayoutId, Phase};
+use ipfs_kit_core::layout::{Layout, Phase};
 use ipfs_kit_core::replicas::groups::check_scheme;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_parts::{Group, Rebuild};
@@ -17,13 +17,7 @@ use ipfs_kit_store::blocks::Key;
 
 use super::last::{keys_below, keys_from};
 use crate::cluster::Cluster;
-
-pub(super) fn complete_layouts<'a>(
-    state: &'a ClusterState,
-    root: &Cid,
-) -> impl Iterator<Item = (LayoutId, &'a Layout)> {
-    state.layouts().of(root).filter(|(_, it)| it.is_complete())
-}
+use crate::world::releases::complete_layouts;
 
 /// Checks PART-4.
 pub(super) fn last(cluster: &Cluster, state: &ClusterState) -> Vec<Violation> {
