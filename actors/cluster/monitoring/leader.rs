@@ -8,7 +8,7 @@ use ipfs_kit_core::cluster::failure::{self, HeartbeatAnswer};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::level::{Level, Program};
-use ipfs_kit_core::member::Member;
+use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::proto::{Heartbeat, HeartbeatReply, Request, Response};
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::setting::Setting;
@@ -107,7 +107,12 @@ impl Monitoring {
         if let Some(probe) = probe {
             self.hear_probe(node, probe);
         }
-        let away = self.machine.away().iter().copied().collect();
+        let mut away = self.machine.away().clone();
+        // Only masters connect to every member, so the others cannot tell which ones a new leader has not found.
+        if member.spec.role != Role::Master && self.deps.outlook.has_dialled.read(|it| *it) {
+            away.extend(self.deps.outlook.unconfirmed());
+        }
+        let away = away.into_iter().collect();
         self.own_beacon().map(|beacon| HeartbeatReply::Welcome {
             beacon,
             unreachable,

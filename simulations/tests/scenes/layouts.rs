@@ -295,6 +295,28 @@ fn a_restarted_master_counts_the_workers_that_are_up() {
     });
 }
 
+#[test]
+fn a_worker_stays_away_for_the_others_when_the_only_master_restarts() {
+    let workers = (1..=12).map(|it| (&*format!("w{it}").leak(), Role::Worker));
+    let members = Vec::from_iter([("m1", Role::Master)].into_iter().chain(workers));
+    play_scene_with(&members, 15, async |stage| {
+        story::gather(stage).await?;
+        let cluster = stage.cluster.clone();
+        cluster.borrow_mut().crash(HostId(1), Outage::Process);
+        stage.pass(5_000).await?;
+        cluster.borrow_mut().crash(HostId(0), Outage::Process);
+        cluster.borrow_mut().start(HostId(0));
+        stage.pass(5_000).await?;
+        for host in (2..members.len()).map(HostId) {
+            let asked = client::ask(&cluster, host, "show its status", |node| async move {
+                api::run::<Status>(&*node, Nothing {}).await
+            });
+            assert_eq!(stage.during(asked).await?.unwrap().view.unwrap().away, 1);
+        }
+        Ok(())
+    });
+}
+
 /// A paused leader applies both at once, so the checkers get no step between the two here.
 #[test]
 fn a_loss_right_after_a_release_is_no_early_release() {
