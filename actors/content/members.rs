@@ -22,7 +22,6 @@ use tokio::time::Instant;
 use crate::cluster::outlook::Outlook;
 use crate::cluster::rpc::{Rpc, RpcError, unexpected};
 use crate::shared::{Shared, SharedView};
-use crate::supervision::Signal;
 
 /// The smallest answer that says how fast blocks come.
 const RATED_BYTES_MIN: usize = 1 << 20;
@@ -40,8 +39,6 @@ pub struct Members {
     pub(super) rpc: Rpc,
     pub(super) view: SharedView,
     pub(super) outlook: Outlook,
-    /// Whether this node was ever told who is there. One that has just joined knows those who let it in.
-    told: Signal,
     silences: Shared<Silences>,
     /// How fast blocks came, in bytes a second.
     rates: Shared<Samples>,
@@ -59,22 +56,14 @@ pub enum Reply {
 }
 
 impl Members {
-    /// Those whom `node` knows from its view, and from `told` on for sure.
-    /// What they give tells the way's bandwidth.
-    pub fn new(
-        node: NodeId,
-        rpc: Rpc,
-        outlook: Outlook,
-        told: Signal,
-        rates: Shared<Samples>,
-    ) -> Self {
+    /// Those whom `node` knows from its view. What they give tells the way's bandwidth.
+    pub fn new(node: NodeId, rpc: Rpc, outlook: Outlook, rates: Shared<Samples>) -> Self {
         let silences = Shared::new(Silences::new());
         Self {
             node,
             rpc,
             view: outlook.view.clone(),
             outlook,
-            told,
             silences,
             rates,
             since: Instant::now(),
@@ -85,15 +74,6 @@ impl Members {
     /// A fetch from holders of a root, best first.
     pub fn fetch(&self, config: Config, holders: &[NodeId]) -> Fetch {
         Fetch::new(config, Some(self.node), holders)
-    }
-
-    /// Waits until the members are known; `false` if that takes too long. Then only some of them can be asked.
-    pub async fn known(&self) -> bool {
-        let told = tokio::time::timeout(Duration::from_millis(TOLD_MS), self.told.wait()).await;
-        if told.is_err() {
-            tracing::debug!("nobody has told this node who is there");
-        }
-        told.is_ok()
     }
 
     /// Whether this node has caught up with the cluster. It waits for that only just after the start.
@@ -189,8 +169,8 @@ impl Members {
 
 /// The result of a search that found nothing. Members that this node has not heard of may have the block, so they count
 /// as one that did not answer.
-pub fn with_unknown(asked: Asked, knows_all: bool) -> Asked {
-    Asked { silent: asked.silent.max(u32::from(!knows_all)), ..asked }
+pub fn with_unknown(asked: Asked) -> Asked {
+    Asked { silent: asked.silent.max(1), ..asked }
 }
 
 fn read(question: &Question, answer: Response) -> Result<Reply, RpcError> {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::cluster::sync::{Applied, AppliedEntry};
 use ipfs_kit_core::proto::Gossip;
 
@@ -16,26 +15,18 @@ use crate::pins::follow::RootsDamaged;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
 use crate::ports::FrameSink;
-use crate::shared::{Shared, SharedView};
-use crate::supervision::Signal;
+use crate::shared::Shared;
 use crate::tasks::messages::TaskGossip;
 
 /// Who hears that the view moved, in this order.
 pub(super) fn listeners(
     refs: &Refs,
-    view: &SharedView,
     registrar: Registrar,
     pin_news: &PinNews,
-    told: Signal,
 ) -> Vec<Arc<dyn Fn(ViewMoved) + Send + Sync>> {
-    let view = view.clone();
     let registry = move |moved: ViewMoved| {
-        if !concerns_members(&moved) {
-            return;
-        }
-        registrar.update();
-        if view.read(View::epoch) != 0 {
-            told.raise();
+        if concerns_members(&moved) {
+            registrar.update();
         }
     };
     let monitoring = tell(refs.monitoring.recipient::<ViewMoved>(), "monitoring");

@@ -44,7 +44,7 @@ use crate::pins::{cluster_ctl, follow};
 use crate::planted::PlantedBugs;
 use crate::service::ServiceRef;
 use crate::shared::Shared;
-use crate::supervision::{ChildSpec, Signal};
+use crate::supervision::ChildSpec;
 use crate::tasks::full_store::FullStore;
 use crate::tasks::locating::Locating;
 use crate::tasks::{runner, scheduler};
@@ -161,7 +161,6 @@ impl ClusterPart {
         };
         let inbox = Inbox::default();
         let (pin_news, right_of_way) = (PinNews::default(), RightOfWay::default());
-        let told = Signal::default();
         let state_sync = state_sync::Deps {
             node,
             has_changed_role: stores.taken.is_some(),
@@ -171,13 +170,7 @@ impl ClusterPart {
             beacon: Duration::from_millis(timing.beacon_ms),
             journal: stores.journal.clone(),
             membership: membership.clone(),
-            listeners: Shared::new(listeners(
-                refs,
-                view,
-                registrar.clone(),
-                &pin_news,
-                told.clone(),
-            )),
+            listeners: Shared::new(listeners(refs, registrar.clone(), &pin_news)),
             arrivals: arrivals.clone(),
             guide: guide.clone(),
             inbox: inbox.clone(),
@@ -262,7 +255,7 @@ impl ClusterPart {
             rebalancing: rebalancing.clone(),
             bugs: bugs.clone(),
         };
-        let members = Members::new(node, rpc.clone(), outlook.clone(), told, rates);
+        let members = Members::new(node, rpc.clone(), outlook.clone(), rates);
         let transfer = Transfer {
             members: members.clone(),
             blocks: stores.blocks.clone(),

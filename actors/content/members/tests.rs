@@ -53,6 +53,5 @@ fn an_answer_without_any_of_the_blocks_is_none() {
 #[test]
 fn a_search_among_some_members_does_not_prove_that_a_block_is_absent() {
     let nobody_has_it = Asked { without: 2, silent: 0 };
-    assert_eq!(with_unknown(nobody_has_it, true), nobody_has_it);
-    assert_eq!(with_unknown(nobody_has_it, false), Asked { without: 2, silent: 1 });
+    assert_eq!(with_unknown(nobody_has_it), Asked { without: 2, silent: 1 });
 }

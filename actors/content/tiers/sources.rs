@@ -141,20 +141,7 @@ impl Source for OnMembers {
     }
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
-        Box::pin(async move {
-            let ask = || ask_members(&self.members, &*self.executor, wanted, Some(&self.parts));
-            let had_caught_up = self.members.outlook.has_caught_up();
-            let found = ask().await?;
-            let has_first = found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first());
-            if had_caught_up || has_first || wanted.config.asks != Asks::Everybody {
-                return Ok(found);
-            }
-            // The holder may be a member that this node did not know of yet.
-            match self.members.caught_up().await {
-                true => ask().await,
-                false => Ok(Found { asked: with_unknown(found.asked, false), ..found }),
-            }
-        })
+        Box::pin(ask_members(&self.members, &*self.executor, wanted, Some(&self.parts)))
     }
 }
 
@@ -183,14 +170,36 @@ pub async fn from_members(
     ask_members(members, executor, wanted, None).await.unwrap_or_default().blocks
 }
 
-/// Does what the fetch wants, until the needed block is there or nobody is left. It tries `parts` before it asks everybody.
+/// A node that has just started does not know every holder yet. It asks those it knows, and again once it has caught up.
 async fn ask_members(
+    members: &Members,
+    executor: &dyn Executor,
+    wanted: Wanted<'_>,
+    parts: Option<&Remotes>,
+) -> Result<Found, WorkDropped> {
+    let ask = || ask_known(members, executor, wanted, parts);
+    let had_caught_up = members.outlook.has_caught_up();
+    let found = ask().await?;
+    let is_enough = || match wanted.config.asks {
+        Asks::Everybody => found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first()),
+        _ => found.blocks.len() >= wanted.cids.len(),
+    };
+    if had_caught_up || is_enough() {
+        return Ok(found);
+    }
+    match members.caught_up().await {
+        true => ask().await,
+        false => Ok(Found { asked: with_unknown(found.asked), ..found }),
+    }
+}
+
+/// Does what the fetch wants, until the needed block is there or nobody is left. It tries `parts` before it asks everybody.
+async fn ask_known(
     members: &Members,
     executor: &dyn Executor,
     wanted: Wanted<'_>,
     mut parts: Option<&Remotes>,
 ) -> Result<Found, WorkDropped> {
-    let knows_all = members.known().await;
     let mut fetch = members.fetch(wanted.config, &wanted.holders.read(Vec::clone));
     fetch.want(wanted.cids.to_vec());
     let (mut found, mut under_way) = (Found::default(), FuturesUnordered::new());
@@ -240,9 +249,7 @@ async fn ask_members(
                 None => break,
             },
             Next::Nobody { .. } if wanted.config.asks != Asks::Everybody => fetch.go_without(),
-            Next::Nobody { members: asked, .. } => {
-                return Ok(Found { asked: with_unknown(asked, knows_all), ..found });
-            }
+            Next::Nobody { members: asked, .. } => return Ok(Found { asked, ..found }),
             // That is the next tier.
             Next::Outside(_) => break,
         }
