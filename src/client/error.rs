@@ -232,11 +232,11 @@ impl Error {
             Self::Walk { source } => source.hint()?,
             Self::Destination { source } => source.hint(),
             Self::Unpack { source } => source.hint()?,
+            Self::Broken { .. } | Self::CutOff { .. } | Self::NoResult => {
+                "check that the node is running, and whether the request took effect before you repeat it"
+            }
             Self::Token { .. }
             | Self::Folder { .. }
-            | Self::Broken { .. }
-            | Self::CutOff { .. }
-            | Self::NoResult
             | Self::TooLarge { .. }
             | Self::Stopped { .. }
             | Self::Defect { .. } => return None,
