@@ -110,7 +110,8 @@ impl Monitoring {
         let mut away = self.machine.away().clone();
         // Only masters connect to every member, so the others cannot tell which ones a new leader has not found.
         if member.spec.role != Role::Master && self.deps.outlook.has_dialled.read(|it| *it) {
-            away.extend(self.deps.outlook.unconfirmed());
+            let is_unheard = |node: &NodeId| self.machine.incarnation(*node).is_none();
+            away.extend(self.deps.outlook.unconfirmed().into_iter().filter(is_unheard));
         }
         let away = away.into_iter().collect();
         self.own_beacon().map(|beacon| HeartbeatReply::Welcome {

@@ -317,6 +317,27 @@ fn a_worker_stays_away_for_the_others_when_the_only_master_restarts() {
     });
 }
 
+#[test]
+fn a_worker_that_reaches_a_new_leader_through_another_master_is_not_away() {
+    play_scene(16, async |stage| {
+        story::gather(stage).await?;
+        stage.pass(2_000).await?;
+        let cluster = stage.cluster.clone();
+        let (leader, _) = cluster.borrow().leader().unwrap();
+        cluster.borrow_mut().crash(WORKERS[0], Outage::Process);
+        stage.pass(100).await?;
+        cluster.borrow().world.net.block(leader, WORKERS[0]);
+        cluster.borrow().world.net.block(WORKERS[0], leader);
+        cluster.borrow_mut().start(WORKERS[0]);
+        stage.pass(7_500).await?;
+        let asked = client::ask(&cluster, WORKERS[1], "show its status", |node| async move {
+            api::run::<Status>(&*node, Nothing {}).await
+        });
+        assert_eq!(stage.during(asked).await?.unwrap().view.unwrap().away, 0);
+        Ok(())
+    });
+}
+
 /// A paused leader applies both at once, so the checkers get no step between the two here.
 #[test]
 fn a_loss_right_after_a_release_is_no_early_release() {
