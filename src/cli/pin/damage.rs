@@ -29,6 +29,6 @@ pub(super) async fn list<W: Write>(session: &mut Session<W>, word: &str) -> Verb
         page = session.client.run::<PinDamage>(&request).await?;
     }
     rows.finish()?;
-    session.say(&format!("entries that cannot be read: {count}"));
+    session.say(&format!("entries that the holders of this pin cannot supply: {count}"));
     Ok(if count == 0 { Done::Fully } else { Done::Degraded })
 }
