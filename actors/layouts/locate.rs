@@ -116,6 +116,7 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
     let away = (service.ctx.judged_away(), service.ctx.away());
     let parts = service.ctx.consensus().state.read(|state| holders_of(state, &away, &lists));
     let Some(group) = read_group(&service.ctx, &parts).await else { return false };
+    service.locator.write(|locator| locator.note_read(number));
     if group.parts()[0].is_manifest() {
         service.locator.write(|locator| locator.ignore(number));
         return true;

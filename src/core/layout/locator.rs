@@ -18,8 +18,8 @@ pub struct Locator {
     groups: BTreeMap<u32, Vec<Cid>>,
     /// Those of them whose first part has only leaves.
     leaves: BTreeSet<u32>,
-    /// The first list of each of them.
-    known: BTreeSet<Cid>,
+    /// The first list of each of them, with the group's number until its lists have been read.
+    known: BTreeMap<Cid, Option<u32>>,
     last: u32,
     has_ended_groups: bool,
     /// Where the current purge goes on.
@@ -31,13 +31,14 @@ pub struct Locator {
 }
 
 impl Locator {
-    /// Queues new groups. It forgets those that are no longer pinned, and leaves their entries to [`Locator::purge`].
+    /// Queues new groups, and unread ones that a layout has made again, since their lists may have been lost until then.
+    /// It forgets those that are no longer pinned, and leaves their entries to [`Locator::purge`].
     pub fn follow(&mut self, layouts: &Layouts, is_pinned: impl Fn(&Cid) -> bool) {
         let (before, groups) = (self.seen.len(), self.groups.len());
         self.seen.retain(|id, _| layouts.get(*id).is_some());
         if self.seen.len() < before {
-            self.known.retain(|first| is_pinned(first));
-            self.groups.retain(|_, lists| self.known.contains(&lists[0]));
+            self.known.retain(|first, _| is_pinned(first));
+            self.groups.retain(|_, lists| self.known.contains_key(&lists[0]));
             self.leaves.retain(|group| self.groups.contains_key(group));
             self.has_ended_groups |= self.groups.len() < groups;
             self.unread.retain(|group| self.groups.contains_key(group));
@@ -47,8 +48,11 @@ impl Locator {
                 self.seen.insert(id, (layout.groups.len(), layout.dropped)).unwrap_or_default();
             let seen = seen.saturating_sub(layout.dropped.saturating_sub(dropped) as usize);
             for lists in layout.groups.iter().skip(seen) {
-                if lists.first().is_some_and(|first| self.known.insert(first.clone())) {
+                if let Some(first) = lists.first().filter(|it| self.known.get(*it) != Some(&None)) {
                     self.last += 1;
+                    if let Some(Some(unread)) = self.known.insert(first.clone(), Some(self.last)) {
+                        self.groups.remove(&unread);
+                    }
                     self.groups.insert(self.last, lists.clone());
                     self.unread.push_back(self.last);
                 }
@@ -77,6 +81,12 @@ impl Locator {
 
     pub fn lists(&self, group: u32) -> Option<&[Cid]> {
         self.groups.get(&group).map(Vec::as_slice)
+    }
+
+    pub fn note_read(&mut self, group: u32) {
+        if let Some(lists) = self.groups.get(&group) {
+            self.known.insert(lists[0].clone(), None);
+        }
     }
 
     /// For a manifest, whose blocks are no content. Its end then causes no purge.

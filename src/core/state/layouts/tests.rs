@@ -314,6 +314,27 @@ fn the_locator_frees_the_entries_of_an_ended_layout() {
 }
 
 #[test]
+fn the_locator_queues_a_group_that_is_made_again_only_if_it_has_not_read_it() {
+    for is_read in [false, true] {
+        let (mut world, id) = converting();
+        let (mut locator, successor) = (Locator::default(), LayoutId(u64::MAX));
+        locator.follow(world.state.layouts(), |_| true);
+        let number = locator.unread.pop_front().unwrap();
+        if is_read {
+            locator.note_read(number);
+        }
+        let scheme = world.state.layouts().get(id).unwrap().scheme.clone();
+        assert!(is_accepted(&mut world, LayoutOp::Begin(successor, scheme, 5_000)));
+        assert!(is_accepted(&mut world, group(successor, 64)));
+        locator.follow(world.state.layouts(), |_| true);
+        assert_eq!(
+            (locator.unread.is_empty(), locator.lists(number).is_some()),
+            (is_read, is_read)
+        );
+    }
+}
+
+#[test]
 fn parts_use_the_reserve_for_removals_only_until_their_layout_is_complete() {
     let (mut world, id) = converting();
     let LayoutOp::Add(_, group) = group(id, 64) else { panic!() };
