@@ -122,6 +122,8 @@ pub enum Feature {
     EncryptedRemotes,
     /// Pins can be spread and erasure-coded.
     Layouts,
+    /// An automatic change of role has no effect if it is not due at its committed time.
+    TimedDecisions,
 }
 
 impl Level {
@@ -171,7 +173,7 @@ impl Level {
             | Feature::Pushes => 14,
             Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
             Feature::Delegation | Feature::Private | Feature::EncryptedRemotes => 16,
-            Feature::Layouts => 17,
+            Feature::Layouts | Feature::TimedDecisions => 17,
         };
         self.0 >= since
     }

@@ -117,8 +117,8 @@ impl Facts<'_> {
         let free = self.free_places(masters().count());
         let (subject, due_ms) = match (lost, free) {
             (None, 0) => return Plan::Settled,
-            (Some(lost), _) => match self.config.get(Key::ReplaceAfter) {
-                Some(after_ms) => (Some(lost), lost.since_ms.saturating_add(after_ms)),
+            (Some(lost), _) => match self.replaceable_ms(lost) {
+                Some(due_ms) => (Some(lost), due_ms),
                 None => return Plan::Stuck { lost: Some(lost.id), obstacle: Obstacle::Off },
             },
             (None, _) => (None, 0),
@@ -146,15 +146,35 @@ impl Facts<'_> {
             }
             None => Why::Fills { masters: present as u32, wanted: (present + free) as u32 },
         };
-        // An even number of masters is not left standing for a whole cooldown.
-        let is_odd = present % 2 == 1;
-        let rested_ms = self.decisions.last_automatic_ms().filter(|_| is_odd || subject.is_some());
-        let cooldown_ms = self.config.number(Key::Cooldown);
-        let rested_ms = rested_ms.map_or(0, |last_ms| last_ms.saturating_add(cooldown_ms));
+        let rested_ms = self.rested_ms(why);
         let candidates = candidates.into_iter().map(|(candidate, _)| candidate);
         let candidates = candidates.take(CANDIDATES_MAX).collect();
         let decision = Decision { node: best.node, role: Role::Master, why, candidates };
         Plan::Next(Planned { due_ms: due_ms.max(settled_ms).max(rested_ms), decision })
+    }
+
+    /// Whether the waiting times of the settings have passed for such a decision.
+    pub fn is_due(&self, why: Why) -> bool {
+        let due_ms = match why {
+            Why::Asked { .. } => return true,
+            Why::Replaces { lost, .. } => {
+                self.members.get(&lost).and_then(|it| self.replaceable_ms(it))
+            }
+            Why::Fills { .. } => Some(0),
+        };
+        due_ms.is_some_and(|due_ms| due_ms.max(self.rested_ms(why)) <= self.now_ms)
+    }
+
+    /// `None` if lost masters are replaced only by hand.
+    fn replaceable_ms(&self, lost: &Member) -> Option<u64> {
+        Some(lost.since_ms.saturating_add(self.config.get(Key::ReplaceAfter)?))
+    }
+
+    /// When the cooldown ends. An even number of masters is not left standing for that long.
+    fn rested_ms(&self, why: Why) -> u64 {
+        let makes_odd = matches!(why, Why::Fills { masters, .. } if masters % 2 == 0);
+        let last_ms = self.decisions.last_automatic_ms().filter(|_| !makes_odd);
+        last_ms.map_or(0, |last_ms| last_ms.saturating_add(self.config.number(Key::Cooldown)))
     }
 
     fn free_places(&self, masters: usize) -> usize {

@@ -9,6 +9,7 @@ use crate::level::Feature;
 use crate::member::{Liveness, RaftStanding, Role};
 use crate::records::{Edits, Records, TableId, Write, deny};
 use crate::role::decision::{CANDIDATES_MAX, Decided, Decision, Why};
+use crate::role::policy::Facts;
 use crate::setting::Setting;
 use crate::setting::config::{self, Config, EditError};
 use crate::table::{self, Row, Scope};
@@ -166,6 +167,16 @@ impl ClusterState {
 
     pub(super) fn decide(&mut self, decision: &Decision, out: &mut Vec<Change>) -> Executed {
         let from = self.member(decision.node)?.spec.role;
+        let before = self.decisions().cloned().unwrap_or_default();
+        // The entry may have an earlier stamp than the time at which the leader decided, which then decides again.
+        // It is no refusal, because those are foreseen before there is a stamp.
+        if let Some(config) = self.config().filter(|_| self.level().has(Feature::TimedDecisions)) {
+            let facts =
+                Facts { members: &self.members, config, decisions: &before, now_ms: self.clock_ms };
+            if !facts.is_due(decision.why) {
+                return self.done();
+            }
+        }
         if let Why::Replaces { lost, .. } = decision.why {
             // Raft lets it go next; should it return before, it serves there as long as it has to.
             self.edit_member(lost, out, |member| member.spec.role = Role::Worker)?;
@@ -176,7 +187,6 @@ impl ClusterState {
         }
         let (at_ms, index) = (self.clock_ms, self.index);
         let decided = Decided { at_ms, index, from, decision: decision.clone() };
-        let before = self.decisions().cloned().unwrap_or_default();
         self.set(Setting::Decisions(before.with(decided)), out)
     }
 }

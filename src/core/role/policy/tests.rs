@@ -1,8 +1,12 @@
 //! Roles that the cluster decides by itself.
 
 use super::*;
-use crate::fixture::member;
+use crate::command::{Command, Op, RequestId};
+use crate::fixture::{World, member};
+use crate::id::Incarnation;
+use crate::level::Level;
 use crate::role::decision::Decided;
+use crate::setting::Setting;
 use crate::setting::config::{Edit, Values};
 
 const MINUTE_MS: u64 = 60_000;
@@ -204,4 +208,31 @@ fn a_much_better_worker_is_named_unless_it_would_crowd_a_zone() {
     );
     assert_eq!(advice(&[("", 800), ("", 400), ("", 0), ("", 900)]), None);
     assert_eq!(advice(&[("a", 800), ("b", 200), ("c", 800), ("a", 900)]), None);
+}
+
+#[test]
+fn a_decision_has_no_effect_if_its_stamp_is_earlier_than_it_is_due() {
+    let mut world = World::with_workers(5);
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    world.run(Op::Configure { by: NodeId(1), edit: Edit::Begin(Values::new()) });
+    let is_accepted = |world: &mut World, at_ms, node, why| {
+        let decision =
+            Decision { node: NodeId(node), role: Role::Master, why, candidates: Vec::new() };
+        let request = RequestId { node: NodeId(6), incarnation: Incarnation(1), seq: 1 };
+        let command = Command { request, op: Op::Decide { decision } };
+        assert_eq!(world.state.foresee(&command), None, "an idle cluster's time lags");
+        world.run_at(at_ms, command.op);
+        world.state.members()[&NodeId(node)].spec.role == Role::Master
+    };
+    let (fills, begin_ms) = (|masters| Why::Fills { masters, wanted: 5 }, world.state.clock_ms());
+    assert!(is_accepted(&mut world, begin_ms, 2, fills(1)));
+    assert!(is_accepted(&mut world, begin_ms, 3, fills(2)));
+    assert!(!is_accepted(&mut world, begin_ms + MINUTE_MS - 1, 4, fills(3)));
+    assert!(is_accepted(&mut world, begin_ms + MINUTE_MS, 4, fills(3)));
+
+    world.set_liveness(2, Liveness::Lost);
+    let due_ms = world.state.members()[&NodeId(2)].since_ms + 10 * MINUTE_MS;
+    let replaces = Why::Replaces { lost: NodeId(2), lost_ms: 10 * MINUTE_MS };
+    assert!(!is_accepted(&mut world, due_ms - 1, 5, replaces));
+    assert!(is_accepted(&mut world, due_ms, 5, replaces));
 }
