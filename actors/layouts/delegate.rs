@@ -18,6 +18,7 @@ use ipfs_kit_handlers::layouts::plan_for;
 use ipfs_kit_handlers::reach::ask_member;
 
 use crate::builder::ANSWER_AFTER;
+use crate::memory::Retry;
 
 /// How much of an existing part a DAG must need to keep it.
 pub(crate) const NEEDED_PERCENT: u8 = 75;
@@ -27,11 +28,12 @@ pub(crate) async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), BuildFailu
 }
 
 /// Members that have the content come first, and then workers with much free space. Each failure tries the next one.
+/// After a lack of space that one is likely to be full too, so the member with the most gets every other turn.
 fn choose_builder(
     ctx: &Context,
     state: &ClusterState,
     pin: Option<&Pin>,
-    failures: u32,
+    retry: &Retry,
 ) -> Option<NodeId> {
     let (away, usage) = (ctx.judged_away(), free_space::usage(&ctx.cluster.heard));
     let is_whole = |node| {
@@ -43,16 +45,21 @@ fn choose_builder(
         rights::is_trusted(it.spec.role) && it.liveness == Liveness::Alive && !away.contains(&it.id)
     };
     let mut members = Vec::from_iter(state.members().values().filter(is_fit));
+    let free_bytes = |node| usage.get(&node).map(|it| it.max_bytes.saturating_sub(it.used_bytes));
+    let emptiest = members.iter().map(|it| it.id).max_by_key(|node| free_bytes(*node));
+    if retry.was_full && retry.builder != emptiest {
+        return emptiest;
+    }
     members.sort_by_key(|it| {
-        let free_bytes = usage.get(&it.id).map(|it| it.max_bytes.saturating_sub(it.used_bytes));
         Reverse((
             is_whole(it.id),
             pin.is_some_and(|pin| pin.spec.origin == Some(it.id)),
             it.spec.role == Role::Worker,
-            free_bytes,
+            free_bytes(it.id),
         ))
     });
-    members.get(failures as usize % members.len().max(1)).map(|it| it.id)
+    let turn = if retry.was_full { retry.failures / 2 } else { retry.failures };
+    members.get(turn as usize % members.len().max(1)).map(|it| it.id)
 }
 
 /// What differs between builds.
@@ -63,20 +70,20 @@ pub(crate) struct Method {
     pub(crate) is_removal: bool,
 }
 
-/// Returns when the build is complete, or no longer wanted.
+/// Returns when the build is complete, or no longer wanted. It notes the builder in `retry`.
 pub(crate) async fn have_built(
     ctx: &Context,
     (id, scheme): (LayoutId, &Scheme),
     root: &Cid,
     how: Method,
-    failures: u32,
+    retry: &mut Retry,
     is_wanted: impl Fn(&ClusterState) -> bool,
 ) -> Result<(), BuildFailure> {
     let state = &ctx.consensus().state;
     let (builder, request) = state.read(|state| {
         check_scheme(state, scheme).map_err(|it| it.to_string())?;
         let pin = state.pins().get(root).map(SharedPin::read);
-        let builder = choose_builder(ctx, state, pin.as_ref(), failures);
+        let builder = choose_builder(ctx, state, pin.as_ref(), retry);
         let builder = builder.ok_or_else(|| "no member can build it".to_owned())?;
         let request = LayoutBuildRequest {
             plan: LayoutPlan {
@@ -90,6 +97,7 @@ pub(crate) async fn have_built(
         };
         Ok::<_, String>((builder, request))
     })?;
+    retry.builder = Some(builder);
     let is_wanted = || ctx.is_leader() && state.read(&is_wanted);
     while is_wanted() {
         let built = match builder == ctx.cluster.node {

@@ -191,8 +191,9 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         Some((work, (root.clone(), layout.scheme.clone()), is_commit(state, layout)))
     });
     let Some((work, key, is_commit)) = work.filter(|_| ctx.is_leader()) else { return };
-    let ((root, scheme), retry) = (&key, retries.get(&key));
-    let (failures, was_full) = retry.map_or((0, false), |it| (it.failures, it.was_full));
+    let ((root, scheme), mut retry) =
+        (&key, retries.get(&key).copied().unwrap_or_else(Retry::first));
+    let Retry { failures, was_full, .. } = retry;
     let result = match work {
         Work::Build => {
             let is_wanted =
@@ -206,7 +207,7 @@ async fn attempt(service: &Layouts, id: LayoutId) {
                     .map(|it| if is_removal { it.max(least) } else { it });
                 Method { reuse, max_bytes, is_removal }
             });
-            have_built(ctx, (id, scheme), root, how, failures, is_wanted).await
+            have_built(ctx, (id, scheme), root, how, &mut retry, is_wanted).await
         }
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
         Work::Release => match check_release(ctx, root).await {
@@ -238,7 +239,7 @@ async fn attempt(service: &Layouts, id: LayoutId) {
     service.retries.write(|all| {
         all.insert(
             key,
-            Retry { failures, was_full: was_full || is_full, at: Instant::now() + pause },
+            Retry { failures, was_full: was_full || is_full, at: Instant::now() + pause, ..retry },
         )
     });
     if failures >= ATTEMPTS_NOTABLE && matches!(work, Work::Build) && commit(ctx, op).await.is_err()

@@ -31,7 +31,16 @@ pub(crate) struct Retry {
     pub(crate) failures: u32,
     /// Whether one of them was for lack of space or quota.
     pub(crate) was_full: bool,
+    /// The member that was last asked to build.
+    pub(crate) builder: Option<NodeId>,
     pub(crate) at: Instant,
+}
+
+impl Retry {
+    /// Before any failure.
+    pub(crate) fn first() -> Self {
+        Self { failures: 0, was_full: false, builder: None, at: Instant::now() }
+    }
 }
 
 /// A group whose lists were not available.

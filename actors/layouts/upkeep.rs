@@ -43,35 +43,33 @@ pub(crate) async fn run_upkeep(service: &Layouts) {
             tokio::time::sleep(PAUSE.max(20 * begun.elapsed())).await;
             continue;
         };
-        let (failures, was_full) =
-            retries.get(&key(next)).map_or((0, false), |it| (it.failures, it.was_full));
-        let (failures, was_full) = match prepare(service, next, failures, was_full).await {
+        let mut retry = retries.get(&key(next)).copied().unwrap_or_else(Retry::first);
+        let (failures, was_full) = match prepare(service, next, &mut retry).await {
             Ok(()) => (0, false),
             Err(stopped) => {
                 tracing::warn!(root = %next.root, ?stopped, "mutable files have not got a new layout; retrying");
-                (failures + 1, was_full || stopped.limit.is_some())
+                (retry.failures + 1, retry.was_full || stopped.limit.is_some())
             }
         };
         let at = Instant::now() + backoff(failures, PAUSE, RETRY_MAX).max(REST * begun.elapsed());
-        retries.insert(key(next), Retry { failures, was_full, at });
+        retries.insert(key(next), Retry { failures, was_full, at, ..retry });
     }
 }
 
 async fn prepare(
     service: &Layouts,
     upkeep: &Upkeep,
-    failures: u32,
-    was_full: bool,
+    retry: &mut Retry,
 ) -> Result<(), BuildFailure> {
     let (ctx, Upkeep { root, scheme, namespace, replaces }) = (&*service.ctx, upkeep);
-    let state = &ctx.consensus().state;
+    let (state, was_full) = (&ctx.consensus().state, retry.was_full);
     // Without room to move blocks, it frees only the parts that are not needed at all.
     let needed_percent = if was_full { 0 } else { NEEDED_PERCENT };
     let reuse = LayoutReuse { base: None, needed_percent, merges: !was_full, walks_all: true };
     let how =
         Method { reuse: Some(reuse), max_bytes: None, is_removal: was_full && replaces.is_some() };
     let is_wanted = |state: &ClusterState| replaces.is_none_or(|id| state.layout(id).is_ok());
-    have_built(ctx, (random_id(ctx), scheme), root, how, failures, is_wanted).await?;
+    have_built(ctx, (random_id(ctx), scheme), root, how, retry, is_wanted).await?;
 
     let Some(key) = namespace else { return Ok(()) };
     let (made, current) = state.read(|state| {
