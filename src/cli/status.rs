@@ -93,10 +93,12 @@ fn pins(row: &Value) -> String {
     let total: u64 = counts.clone().map(|(_, count)| count).sum();
     let each =
         counts.filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}"));
+    let unavailable = row["pins"]["unavailable"].as_u64().filter(|count| *count > 0);
+    let unavailable = unavailable.map(|count| format!("; {count} unavailable")).unwrap_or_default();
     if total == 0 {
         "0".into()
     } else {
-        format!("{total} ({})", each.collect::<Vec<_>>().join(", "))
+        format!("{total} ({}){unavailable}", each.collect::<Vec<_>>().join(", "))
     }
 }
 
@@ -148,3 +150,6 @@ pub async fn actors<W: Write>(session: &mut Session<W>) -> VerbResult {
     }
     Ok(Done::Fully)
 }
+
+#[cfg(test)]
+mod tests;
