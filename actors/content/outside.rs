@@ -68,6 +68,9 @@ impl Missed {
         let remote = if self.has_remote_failed { "; a remote could not be read" } else { "" };
         let parts = match self.parts {
             Some(PartsMiss::Unlocated) => "; no master said whether it is in a spread pin",
+            Some(PartsMiss::UnreadLists) => {
+                "; it may be in a spread or erasure-coded pin whose part lists cannot be read"
+            }
             Some(PartsMiss::Unavailable) => {
                 "; it is in a spread or erasure-coded pin, of which too many holders are down"
             }

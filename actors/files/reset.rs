@@ -113,6 +113,12 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
     // A replica with a corrupt block still has the others.
     match content_stat(ctx, ops::PathRequest { path: root.to_string() }, ctx.local_caller()).await {
         Err(error) if error.code == Code::NotFound => Ok(Remains::Nothing),
+        Err(error) if error.code == Code::Unavailable => {
+            let first = error.hint.as_deref().unwrap_or("try again");
+            let hint =
+                format!("{first}; if the files are permanently lost, reset with the force option");
+            Err(error.hint(hint))
+        }
         found => found.map(|_| Remains::Part),
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_content::cid::versions;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::layout::locator::Locator;
@@ -114,7 +115,11 @@ async fn read_one(service: &Layouts, number: u32) -> bool {
         return true;
     };
     let away = (service.ctx.judged_away(), service.ctx.away());
-    let parts = service.ctx.consensus().state.read(|state| holders_of(state, &away, &lists));
+    let parts = service.ctx.consensus().state.read(|state| {
+        // A layout may drop a group and go on, which the locator does not notice.
+        state.pins().contains_key(&lists[0]).then(|| holders_of(state, &away, &lists))
+    });
+    let Some(parts) = parts else { return true };
     let Some(group) = read_group(&service.ctx, &parts).await else { return false };
     service.locator.write(|locator| locator.note_read(number));
     if group.parts()[0].is_manifest() {
@@ -207,6 +212,13 @@ fn locations(service: &Layouts, cids: &[Cid], for_reuse: bool) -> PartLocations 
                     });
                 }
                 located.blocks.push(places);
+            }
+            // Under the same lock as the places, so that a retry cannot leave a block with neither.
+            if !for_reuse && located.blocks.first().is_some_and(Vec::is_empty) {
+                let block = Vec::from_iter(versions(&cids[0].to_cid()).map(Cid::from));
+                located.has_unread_lists = service.failed_lists.read(|failed| {
+                    state.may_be_in(&block, failed.iter().filter_map(|it| locator.lists(it.group)))
+                });
             }
         });
     });

@@ -67,12 +67,14 @@ impl Layouts {
 
     /// The first of these blocks and some of the others. It `waits` for a master only if there is no other way to find them.
     pub async fn blocks(&self, cids: &[Cid], waits: bool) -> FromRemotes {
-        let Some(PartLocations { groups, blocks: places, .. }) = self.locate(cids, waits).await
+        let Some(PartLocations { groups, blocks: places, has_unread_lists, .. }) =
+            self.locate(cids, waits).await
         else {
             return FromRemotes { parts: Some(PartsMiss::Unlocated), ..FromRemotes::default() };
         };
         if places.first().is_none_or(Vec::is_empty) {
-            return FromRemotes::default();
+            let parts = has_unread_lists.then_some(PartsMiss::UnreadLists);
+            return FromRemotes { parts, ..FromRemotes::default() };
         }
         let (mut bytes, mut distinct) = (0, BTreeSet::new());
         let fits = |(_, places): &(Cid, Vec<PartPlace>)| {

@@ -223,7 +223,7 @@ fn name_of(number: u64) -> String {
     format!("{}tree-{number}", if number.is_multiple_of(2) { "kubo:" } else { "" })
 }
 
-async fn read_file(node: &dyn Node, path: String) -> Result<Vec<u8>, Failure> {
+pub async fn read_file(node: &dyn Node, path: String) -> Result<Vec<u8>, Failure> {
     let mut file = node.cat(path, ByteRange::default()).await?;
     let mut bytes = Vec::new();
     while let Some(part) = file.bytes.next().await {

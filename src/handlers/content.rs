@@ -16,6 +16,7 @@ use ipfs_kit_actors::content::file_bytes;
 pub use ipfs_kit_actors::content::file_bytes::kind_of;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader, Error, Stored};
+use ipfs_kit_actors::content::outside::remotes::PartsMiss;
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
@@ -335,6 +336,13 @@ pub fn read_failure(error: &Error) -> Failure {
         }
         Error::Find(FindError::NotFound { outside, .. }) if outside.has_remote_failed => {
             failure(Code::Unavailable, text).hint("try again; `remote.status` shows what is wrong")
+        }
+        Error::Find(FindError::NotFound { outside, .. })
+            if matches!(outside.parts, Some(PartsMiss::UnreadLists | PartsMiss::Unavailable)) =>
+        {
+            failure(Code::Unavailable, text).hint(
+                "try again; if `status` names a damaged pin, bring back its holders, or remove the pin",
+            )
         }
         Error::Find(FindError::NotFound { members, outside, .. })
             if members.silent > 0 || outside.is_uncertain() =>

@@ -43,6 +43,8 @@ impl FromRemotes {
 pub enum PartsMiss {
     /// No master has said whether it is in one.
     Unlocated,
+    /// The master could not read the lists of some parts.
+    UnreadLists,
     /// No holder has sent it, and it could not be rebuilt.
     Unavailable,
 }

@@ -38,6 +38,12 @@ pub struct Wanted<'a> {
     pub purpose: &'a Purpose,
 }
 
+impl Wanted<'_> {
+    fn has_first(&self, blocks: &[(Cid, Bytes)]) -> bool {
+        blocks.iter().any(|(cid, _)| Some(cid) == self.cids.first())
+    }
+}
+
 /// What it has of that.
 #[derive(Default)]
 pub struct Found {
@@ -181,7 +187,7 @@ async fn ask_members(
     let had_caught_up = members.outlook.has_caught_up();
     let found = ask().await?;
     let is_enough = || match wanted.config.asks {
-        Asks::Everybody => found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first()),
+        Asks::Everybody => wanted.has_first(&found.blocks),
         _ => found.blocks.len() >= wanted.cids.len(),
     };
     if had_caught_up || is_enough() {
@@ -193,7 +199,8 @@ async fn ask_members(
     }
 }
 
-/// Does what the fetch wants, until the needed block is there or nobody is left. It tries `parts` before it asks everybody.
+/// Asks members until the blocks that the search needs have arrived or none is left to ask. `parts` is tried after the
+/// known holders and before all other members.
 async fn ask_known(
     members: &Members,
     executor: &dyn Executor,
@@ -203,9 +210,7 @@ async fn ask_known(
     let mut fetch = members.fetch(wanted.config, &wanted.holders.read(Vec::clone));
     fetch.want(wanted.cids.to_vec());
     let (mut found, mut under_way) = (Found::default(), FuturesUnordered::new());
-    let has_first =
-        |blocks: &[(Cid, Bytes)]| blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first());
-    while !(wanted.config.asks == Asks::Everybody && has_first(&found.blocks)) {
+    while !(wanted.config.asks == Asks::Everybody && wanted.has_first(&found.blocks)) {
         match members.next(&mut fetch, false) {
             Next::Ask(questions) => {
                 if let Some(parts) =
@@ -215,7 +220,7 @@ async fn ask_known(
                     let missing =
                         Vec::from_iter(wanted.cids.iter().copied().filter(|it| !came.contains(it)));
                     let blocks = parts.part_blocks(&missing).await.blocks;
-                    if has_first(&blocks) {
+                    if wanted.has_first(&blocks) {
                         // No single member has the next blocks either.
                         wanted.holders.write(Vec::clear);
                         found.blocks.extend(blocks);

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::{self, AddOptions};
+use ipfs_kit_content::cid::{cid_v1_raw, versions};
 use ipfs_kit_core::claim::Owner;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, ParsedCid};
 use ipfs_kit_core::layout::{LAYOUT_KEY, is_split};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    CidRequest, ClusterConfigSet, ConfigSetRequest, Nothing, PinStatus, Status,
+    CidRequest, ClusterConfigSet, ConfigSetRequest, NodeRequest, NodeRm, Nothing, PinStatus, Status,
 };
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_simulations::checkers::at_rest;
@@ -258,6 +259,44 @@ fn a_master_that_has_just_started_calls_no_pin_damaged() {
         cluster.borrow_mut().start(master);
         stage.until("a leader", REST_MS, |it| it.leader().ok_or("nobody leads".into())).await?;
         assert_eq!(tolerated(stage, master, &cid).await?, Some(1));
+        Ok(())
+    });
+}
+
+/// No member is silent, and without the lists the master knows no place of any block.
+#[test]
+fn a_pin_whose_lists_are_lost_is_unavailable_and_other_content_is_absent() {
+    play_scene_with(&ONE_MASTER, 18, async |stage| {
+        story::gather(stage).await?;
+        let cluster = stage.cluster.clone();
+        let cid = add(stage, HostId(1), Content::of_crumbs(stage.seed, 0, 8), "2+1").await?;
+        stage.pass(COLLECTED_MS).await?;
+        let (_, leader) = cluster.borrow().leader().unwrap();
+        for worker in (1..ONE_MASTER.len()).map(HostId) {
+            let node = cluster.borrow().machine(worker).node().unwrap();
+            cluster.borrow_mut().may_go(node);
+            cluster.borrow_mut().crash(worker, Outage::Process);
+            stage.pass(15_000).await?;
+            let request = NodeRequest { node: node.to_string() };
+            stage.during(leader.operate::<NodeRm>(request)).await?.unwrap();
+        }
+        cluster.borrow_mut().crash(HostId(0), Outage::Process);
+        cluster.borrow_mut().start(HostId(0));
+        stage.pass(30_000).await?;
+        let mut read = async |cid: ParsedCid| {
+            let read = client::ask(&cluster, HostId(0), "read", |node| async move {
+                client::read_file(&*node, cid.to_string()).await
+            });
+            stage.during(read).await.map(Result::unwrap_err)
+        };
+        let roots = Vec::from_iter(versions(&cid.to_cid()));
+        assert_eq!(roots.len(), 2);
+        for root in roots {
+            let said = read(root).await?;
+            assert!(said.starts_with("E_UNAVAILABLE") && said.contains("part lists"), "{said}");
+        }
+        let said = read(cid_v1_raw(b"in no pin")).await?;
+        assert!(said.starts_with("E_NOT_FOUND"), "{said}");
         Ok(())
     });
 }

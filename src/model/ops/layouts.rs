@@ -252,6 +252,9 @@ pub struct PartLocations {
     /// On request, one for each of `groups`.
     #[serde(default)]
     pub reusable: Vec<Option<ReusablePart>>,
+    /// Whether a block without a place may be in a part whose list could not be read.
+    #[serde(default)]
+    pub has_unread_lists: bool,
 }
 
 /// A readable part that is a group by itself, and may be on any member.

@@ -193,3 +193,6 @@ impl Stored {
         self.size(cid).is_some()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -4,6 +4,7 @@ use super::*;
 use crate::command::{Op, Outcome};
 use crate::constraint::Constraint;
 use crate::fixture::{World, cid, pin_spec, spec};
+use crate::id::Audience;
 use crate::invariant;
 use crate::layout::locator::Locator;
 use crate::layout::{Check, LAYOUT_KEY};
@@ -332,6 +333,21 @@ fn the_locator_queues_a_group_that_is_made_again_only_if_it_has_not_read_it() {
             (is_read, is_read)
         );
     }
+}
+
+#[test]
+fn an_unread_group_that_is_lost_may_have_only_its_root() {
+    let (mut world, _) = complete();
+    let lists = SHARDS.map(|(list, _)| cid(list));
+    let may_have = |world: &World| {
+        [root(), cid(99), cid(99).for_audience(Some(Audience::of_user(1)))]
+            .map(|block| world.state.may_be_in(&[block], [&lists[..]].into_iter()))
+    };
+    assert!(!world.state.may_be_in(&[root()], [].into_iter()));
+    world.set_liveness(2, Liveness::Lost);
+    assert_eq!(may_have(&world), [true, true, false]);
+    world.set_liveness(3, Liveness::Lost);
+    assert_eq!(may_have(&world), [true, false, false]);
 }
 
 #[test]

@@ -43,6 +43,18 @@ impl ClusterState {
         is_live(&part) || group.iter().filter(is_live).count() >= self.layouts.code_of(part).data()
     }
 
+    /// Whether a block, given by its CIDs, may be in one of these groups, whose lists could not be read. A group with too
+    /// few holders counts only for its own root, or one damaged pin would make every miss in the cluster uncertain.
+    pub fn may_be_in<'a>(&self, block: &[Cid], unread: impl Iterator<Item = &'a [Cid]>) -> bool {
+        let layouts = block.iter().flat_map(|cid| self.layouts.of(cid));
+        let groups = layouts.flat_map(|(_, layout)| &layout.groups);
+        let own = BTreeSet::from_iter(groups.filter_map(|lists| lists.first()));
+        let is_readable = |part| self.is_readable(part, &BTreeSet::new());
+        unread
+            .filter(|lists| lists[0].audience() == block.first().and_then(Cid::audience))
+            .any(|lists| own.contains(&lists[0]) || lists.iter().all(is_readable))
+    }
+
     /// Whether every part has all its replicas on members that are up. It reads none of them.
     pub(crate) fn is_intact(&self, id: LayoutId, away: &BTreeSet<NodeId>) -> bool {
         self.layouts.slots.get(&id).is_none_or(|parts| {
