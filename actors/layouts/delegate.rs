@@ -1,11 +1,10 @@
 //! On the leader: has a member build a layout, and waits for it.
 
-use std::cmp::Reverse;
-
 use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::builders::{self, Attempts, Candidate};
 use ipfs_kit_core::layout::{self, LayoutId, LayoutOp, Scheme};
-use ipfs_kit_core::member::{Liveness, Role};
+use ipfs_kit_core::member::{Liveness, Member, Role};
 use ipfs_kit_core::ops::{
     self, BuildFailure, BuildLimit, LayoutBuildRequest, LayoutBuilt, LayoutPlan, LayoutReuse,
 };
@@ -18,7 +17,6 @@ use ipfs_kit_handlers::layouts::plan_for;
 use ipfs_kit_handlers::reach::ask_member;
 
 use crate::builder::ANSWER_AFTER;
-use crate::memory::Retry;
 
 /// How much of an existing part a DAG must need to keep it.
 pub(crate) const NEEDED_PERCENT: u8 = 75;
@@ -27,13 +25,11 @@ pub(crate) async fn commit(ctx: &Context, op: LayoutOp) -> Result<(), BuildFailu
     ctx.submit_to_see(op.into(), ctx.leader_caller()).await.map_err(|error| error.message.into())
 }
 
-/// Members that have the content come first, and then workers with much free space. Each failure tries the next one.
-/// After a lack of space that one is likely to be full too, so the member with the most gets every other turn.
 fn choose_builder(
     ctx: &Context,
     state: &ClusterState,
     pin: Option<&Pin>,
-    retry: &Retry,
+    attempts: Attempts,
 ) -> Option<NodeId> {
     let (away, usage) = (ctx.judged_away(), free_space::usage(&ctx.cluster.heard));
     let is_whole = |node| {
@@ -41,25 +37,17 @@ fn choose_builder(
             !layout::is_split(&pin.spec.metadata) && pin.pinned_on().any(|it| it == node)
         })
     };
-    let is_fit = |it: &&ipfs_kit_core::member::Member| {
+    let is_fit = |it: &&Member| {
         rights::is_trusted(it.spec.role) && it.liveness == Liveness::Alive && !away.contains(&it.id)
     };
-    let mut members = Vec::from_iter(state.members().values().filter(is_fit));
-    let free_bytes = |node| usage.get(&node).map(|it| it.max_bytes.saturating_sub(it.used_bytes));
-    let emptiest = members.iter().map(|it| it.id).max_by_key(|node| free_bytes(*node));
-    if retry.was_full && retry.builder != emptiest {
-        return emptiest;
-    }
-    members.sort_by_key(|it| {
-        Reverse((
-            is_whole(it.id),
-            pin.is_some_and(|pin| pin.spec.origin == Some(it.id)),
-            it.spec.role == Role::Worker,
-            free_bytes(it.id),
-        ))
-    });
-    let turn = if retry.was_full { retry.failures / 2 } else { retry.failures };
-    members.get(turn as usize % members.len().max(1)).map(|it| it.id)
+    let candidate = |member: &Member| Candidate {
+        node: member.id,
+        is_whole: is_whole(member.id),
+        is_origin: pin.is_some_and(|pin| pin.spec.origin == Some(member.id)),
+        is_worker: member.spec.role == Role::Worker,
+        free_bytes: usage.get(&member.id).map(|it| it.max_bytes.saturating_sub(it.used_bytes)),
+    };
+    builders::choose(state.members().values().filter(is_fit).map(candidate).collect(), attempts)
 }
 
 /// What differs between builds.
@@ -70,20 +58,20 @@ pub(crate) struct Method {
     pub(crate) is_removal: bool,
 }
 
-/// Returns when the build is complete, or no longer wanted. It notes the builder in `retry`.
+/// Returns when the build is complete, or no longer wanted. It notes the builder in `attempts`.
 pub(crate) async fn have_built(
     ctx: &Context,
     (id, scheme): (LayoutId, &Scheme),
     root: &Cid,
     how: Method,
-    retry: &mut Retry,
+    attempts: &mut Attempts,
     is_wanted: impl Fn(&ClusterState) -> bool,
 ) -> Result<(), BuildFailure> {
     let state = &ctx.consensus().state;
     let (builder, request) = state.read(|state| {
         check_scheme(state, scheme).map_err(|it| it.to_string())?;
         let pin = state.pins().get(root).map(SharedPin::read);
-        let builder = choose_builder(ctx, state, pin.as_ref(), retry);
+        let builder = choose_builder(ctx, state, pin.as_ref(), *attempts);
         let builder = builder.ok_or_else(|| "no member can build it".to_owned())?;
         let request = LayoutBuildRequest {
             plan: LayoutPlan {
@@ -97,7 +85,7 @@ pub(crate) async fn have_built(
         };
         Ok::<_, String>((builder, request))
     })?;
-    retry.builder = Some(builder);
+    attempts.builder = Some(builder);
     let is_wanted = || ctx.is_leader() && state.read(&is_wanted);
     while is_wanted() {
         let built = match builder == ctx.cluster.node {

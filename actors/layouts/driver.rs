@@ -9,6 +9,7 @@ use ipfs_kit_core::accounts::Accounts;
 use ipfs_kit_core::claim::{Claim, Owner};
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::builders::Attempts;
 use ipfs_kit_core::layout::{self, Layout, LayoutId, LayoutOp, Phase, Scheme};
 use ipfs_kit_core::ops::{LayoutBase, LayoutReuse};
 use ipfs_kit_core::pin::Pin;
@@ -126,7 +127,7 @@ fn next_work<'a>(
     let is_reset = |failures| failures >= ATTEMPTS_NOTABLE && layout.phase == Phase::Building(None);
     let waits = |root: &Cid| {
         let retry = retries.get(&(root.clone(), layout.scheme.clone()));
-        retry.is_some_and(|it| it.at > Instant::now() && !is_reset(it.failures))
+        retry.is_some_and(|it| it.at > Instant::now() && !is_reset(it.attempts.failures))
     };
     layout
         .pinned_roots()
@@ -191,9 +192,9 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         Some((work, (root.clone(), layout.scheme.clone()), is_commit(state, layout)))
     });
     let Some((work, key, is_commit)) = work.filter(|_| ctx.is_leader()) else { return };
-    let ((root, scheme), mut retry) =
-        (&key, retries.get(&key).copied().unwrap_or_else(Retry::first));
-    let Retry { failures, was_full, .. } = retry;
+    let (root, scheme) = &key;
+    let mut attempts = retries.get(&key).map(|it| it.attempts).unwrap_or_default();
+    let Attempts { failures, was_full, .. } = attempts;
     let result = match work {
         Work::Build => {
             let is_wanted =
@@ -207,7 +208,7 @@ async fn attempt(service: &Layouts, id: LayoutId) {
                     .map(|it| if is_removal { it.max(least) } else { it });
                 Method { reuse, max_bytes, is_removal }
             });
-            have_built(ctx, (id, scheme), root, how, &mut retry, is_wanted).await
+            have_built(ctx, (id, scheme), root, how, &mut attempts, is_wanted).await
         }
         Work::Rebuild => commit(ctx, LayoutOp::Retry(id)).await,
         Work::Release => match check_release(ctx, root).await {
@@ -236,12 +237,8 @@ async fn attempt(service: &Layouts, id: LayoutId) {
         (true, false) => pause.min(COMMIT_RETRY_MAX),
         (false, _) => pause,
     };
-    service.retries.write(|all| {
-        all.insert(
-            key,
-            Retry { failures, was_full: was_full || is_full, at: Instant::now() + pause, ..retry },
-        )
-    });
+    let attempts = Attempts { failures, was_full: was_full || is_full, ..attempts };
+    service.retries.write(|all| all.insert(key, Retry { attempts, at: Instant::now() + pause }));
     if failures >= ATTEMPTS_NOTABLE && matches!(work, Work::Build) && commit(ctx, op).await.is_err()
     {
         tokio::time::sleep(RETRY_FIRST).await;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ipfs_kit_actors::service::ServiceRef;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::layout::builders::Attempts;
 use ipfs_kit_core::layout::locator::Locator;
 use ipfs_kit_core::layout::{LayoutId, Scheme};
 use ipfs_kit_core::ops::{LayoutBuildRequest, LayoutBuilt};
@@ -27,20 +28,8 @@ pub(crate) struct Build {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Retry {
-    /// In a row.
-    pub(crate) failures: u32,
-    /// Whether one of them was for lack of space or quota.
-    pub(crate) was_full: bool,
-    /// The member that was last asked to build.
-    pub(crate) builder: Option<NodeId>,
+    pub(crate) attempts: Attempts,
     pub(crate) at: Instant,
-}
-
-impl Retry {
-    /// Before any failure.
-    pub(crate) fn first() -> Self {
-        Self { failures: 0, was_full: false, builder: None, at: Instant::now() }
-    }
 }
 
 /// A group whose lists were not available.

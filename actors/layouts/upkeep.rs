@@ -9,6 +9,7 @@ use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_actors::service::backoff;
 use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::layout::builders::Attempts;
 use ipfs_kit_core::layout::{Code, LayoutOp};
 use ipfs_kit_core::ops::{BuildFailure, LayoutReuse};
 use ipfs_kit_core::state::{ClusterState, Upkeep};
@@ -43,33 +44,34 @@ pub(crate) async fn run_upkeep(service: &Layouts) {
             tokio::time::sleep(PAUSE.max(20 * begun.elapsed())).await;
             continue;
         };
-        let mut retry = retries.get(&key(next)).copied().unwrap_or_else(Retry::first);
-        let (failures, was_full) = match prepare(service, next, &mut retry).await {
+        let mut attempts = retries.get(&key(next)).map(|it| it.attempts).unwrap_or_default();
+        let (failures, was_full) = match prepare(service, next, &mut attempts).await {
             Ok(()) => (0, false),
             Err(stopped) => {
                 tracing::warn!(root = %next.root, ?stopped, "mutable files have not got a new layout; retrying");
-                (retry.failures + 1, retry.was_full || stopped.limit.is_some())
+                (attempts.failures + 1, attempts.was_full || stopped.limit.is_some())
             }
         };
         let at = Instant::now() + backoff(failures, PAUSE, RETRY_MAX).max(REST * begun.elapsed());
-        retries.insert(key(next), Retry { failures, was_full, at, ..retry });
+        retries
+            .insert(key(next), Retry { attempts: Attempts { failures, was_full, ..attempts }, at });
     }
 }
 
 async fn prepare(
     service: &Layouts,
     upkeep: &Upkeep,
-    retry: &mut Retry,
+    attempts: &mut Attempts,
 ) -> Result<(), BuildFailure> {
     let (ctx, Upkeep { root, scheme, namespace, replaces }) = (&*service.ctx, upkeep);
-    let (state, was_full) = (&ctx.consensus().state, retry.was_full);
+    let (state, was_full) = (&ctx.consensus().state, attempts.was_full);
     // Without room to move blocks, it frees only the parts that are not needed at all.
     let needed_percent = if was_full { 0 } else { NEEDED_PERCENT };
     let reuse = LayoutReuse { base: None, needed_percent, merges: !was_full, walks_all: true };
     let how =
         Method { reuse: Some(reuse), max_bytes: None, is_removal: was_full && replaces.is_some() };
     let is_wanted = |state: &ClusterState| replaces.is_none_or(|id| state.layout(id).is_ok());
-    have_built(ctx, (random_id(ctx), scheme), root, how, retry, is_wanted).await?;
+    have_built(ctx, (random_id(ctx), scheme), root, how, attempts, is_wanted).await?;
 
     let Some(key) = namespace else { return Ok(()) };
     let (made, current) = state.read(|state| {

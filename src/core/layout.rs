@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::{Cid, NodeId};
 use crate::ops::{BuildFailure, LayoutContent, ReplicaSize};
 
+pub mod builders;
 pub mod locator;
 
 /// Keeps the saved form of a layout near 10 MB.
