@@ -50,6 +50,8 @@ pub struct Missed {
     pub parts: Option<PartsMiss>,
     /// Whether a peer has sent it, and it is over the limit of a block.
     pub is_too_large: bool,
+    /// Whether it is the root of a private pin that the reader may read, so that no public source was asked.
+    pub is_private_root: bool,
 }
 
 impl Missed {
@@ -76,7 +78,8 @@ impl Missed {
             }
             None => "",
         };
-        parts.to_owned() + remote + &self.network.map(text).unwrap_or_default()
+        let pin = if self.is_private_root { "; it is the root of a private pin" } else { "" };
+        parts.to_owned() + pin + remote + &self.network.map(text).unwrap_or_default()
     }
 }
 

@@ -45,7 +45,10 @@ pub fn access(ctx: &Context, root: &Cid, caller: Caller) -> Access {
     let named = root.audience().filter(|audience| may_read(ctx, caller, *audience));
     let audiences = named.map_or_else(|| readable(ctx, caller), |named| vec![named]);
     grant(ctx, audiences.first().copied(), caller);
-    let access = if named.is_some() { Access::within(named) } else { Access::among(audiences) };
+    let access = match named {
+        Some(_) => Access::within(named),
+        None => Access::among(audiences, &ctx.outside.remotes),
+    };
     access.look_here(&root.to_cid(), |cid| ctx.blocks.has(cid) || ctx.tiers.is_cached(cid));
     access
 }

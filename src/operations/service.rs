@@ -22,6 +22,7 @@ use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_handlers::adding::judge;
+use ipfs_kit_handlers::content::has_stored_pin;
 use ipfs_kit_handlers::index::upkeep::flush_as_leader;
 use ipfs_kit_handlers::jobs::batch::do_batch;
 use ipfs_kit_handlers::jobs::do_job;
@@ -224,5 +225,9 @@ impl RemoteReader for Operations {
                 blocks_of_pin(&self.ctx, cids).await
             }
         })
+    }
+
+    fn has_stored_pin<'a>(&'a self, roots: &'a [BlockCid]) -> BoxFuture<'a, Option<bool>> {
+        Box::pin(has_stored_pin(&self.ctx, roots))
     }
 }

@@ -68,6 +68,9 @@ pub trait RemoteReader: Send + Sync {
 
     /// The same for the blocks of a private pin, which may also be copied from public content in the cluster.
     fn private_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes>;
+
+    /// Whether one of these roots has a pin whose content has been in the cluster; `None` if no master has answered.
+    fn has_stored_pin<'a>(&'a self, roots: &'a [Cid]) -> BoxFuture<'a, Option<bool>>;
 }
 
 /// See the module. It has nothing until it is connected; clones share that.
@@ -115,6 +118,14 @@ impl Remotes {
         match self.0.read(|reader| reader.as_ref()?.upgrade()) {
             Some(reader) if reader.has_remotes() => reader.stored_blocks(cids).await,
             _ => Vec::new(),
+        }
+    }
+
+    /// See [`RemoteReader::has_stored_pin`].
+    pub async fn has_stored_pin(&self, roots: &[Cid]) -> Option<bool> {
+        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
+            Some(reader) => reader.has_stored_pin(roots).await,
+            None => Some(false),
         }
     }
 

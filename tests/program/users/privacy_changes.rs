@@ -122,6 +122,49 @@ async fn a_member_that_was_down_serves_only_cached_blocks_that_are_still_public(
     assert_eq!(members["hits"], 0, "revalidation sends no block: {stats}");
 }
 
+/// The outside has the same content, so a read succeeds exactly if its CID is sent there.
+#[tokio::test]
+async fn the_root_of_a_private_pin_without_holders_is_not_requested_outside() {
+    let place = Place::new();
+    let outside = place.node_with("outside", &[], &GATEWAY).await;
+    let url = format!("http://{}", read(&outside, "gateway.addr"));
+    let settings = [("IPFS_KIT_GATEWAYS", url.as_str())];
+    let (secret, other) = (file(&place, "secret"), file(&place, "other"));
+    let cid = root(&outside.json(&["add", "--cid-version", "0", &secret]).await);
+    let other = root(&outside.json(&["add", &other]).await);
+    let v1 = cid.parse::<Cid>().unwrap().to_cid().into_v1().unwrap().to_string();
+
+    let (master, worker) = setup::cluster(&place, &settings).await;
+    let leecher = Node::up(&leecher(&place, &master).await.stopped().await, &settings).await;
+    let alice = User::add(&place, &master, &worker, "alice", &[]).await;
+    let token_file = alice.token_file.clone();
+    alice.says(&["add", "--cid-version", "0", "--private", "--on", "w", &secret]).await;
+    worker.kill().await;
+    master.until(&["node", "show", "w"], |it| it["liveness"] != "alive").await;
+    master.says(&["--yes", "node", "rm", "w"]).await;
+    for node in [&master, &leecher] {
+        node.until(&["node", "ls"], |all| all.as_array().unwrap().len() == 2).await;
+        let alice = User { node, token_file: token_file.clone() };
+        let copy = ["files", "cp", &format!("/ipfs/{cid}"), "/copy"];
+        for args in [&["cat", &cid][..], &["cat", &v1], &copy] {
+            alice.run(args).await.refused(1, "E_UNAVAILABLE", &["root of a private pin"]);
+        }
+    }
+    master.run(&["cat", &cid]).await.refused(1, "E_UNAVAILABLE", &["root of a private pin"]);
+
+    // A pin that has never had its content does not hide it, nor does the pin of another user.
+    let alice = User { node: &leecher, token_file };
+    alice.says(&["pin", "add", &other, "--private"]).await;
+    assert!(alice.says(&["cat", &other]).await.contains(CONTENT));
+    let bob = User::add(&place, &master, &master, "bob", &[]).await;
+    bob.says(&["add", "--private", &file(&place, "own")]).await;
+    assert!(bob.says(&["cat", &cid]).await.contains(CONTENT));
+
+    let standalone = place.node_with("standalone", &[], &settings).await;
+    standalone.says(&["add", "--private", &file(&place, "own")]).await;
+    assert!(standalone.says(&["cat", &other]).await.contains(CONTENT));
+}
+
 #[tokio::test]
 async fn only_a_public_add_prints_a_gateway_link() {
     let place = Place::new();

@@ -9,13 +9,15 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::cid::{Cid, versions};
 use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_store::blocks::BlockStore;
 
 use super::Error;
 use crate::content::ipfs::{FindBlocks, FindError, stored};
+use crate::content::members::with_unknown;
+use crate::content::outside::remotes::Remotes;
 
 /// Audiences that an administrator's read searches concurrently.
 const SEARCHED_AT_ONCE: usize = 16;
@@ -35,13 +37,18 @@ struct Search {
     has_public_root: AtomicBool,
     /// Whether the found audience is the only place to look.
     is_exact: bool,
+    /// Asks a master about private pins.
+    masters: Remotes,
 }
 
 impl Access {
     /// For content that may be public, or private in any of these audiences.
-    pub fn among(audiences: Vec<Audience>) -> Self {
-        let is_public = audiences.is_empty();
-        Self((!is_public).then(|| Arc::new(Search { audiences, ..Search::default() })))
+    pub fn among(audiences: Vec<Audience>, masters: &Remotes) -> Self {
+        Self(
+            (!audiences.is_empty()).then(|| {
+                Arc::new(Search { audiences, masters: masters.clone(), ..Search::default() })
+            }),
+        )
     }
 
     /// For content that is known to be private in an audience, or public.
@@ -76,7 +83,7 @@ impl Access {
     }
 
     /// Has `ask` find blocks, in public or in private. Nothing is requested from outside the cluster until every
-    /// member has denied that the first one is private.
+    /// member has denied that the first one is private, and a master that it is the root of a private pin.
     pub(super) async fn find<F: Future<Output = Found>>(
         &self,
         find: FindBlocks,
@@ -122,7 +129,23 @@ impl Access {
                 }
             }
         }
-        if !is_certain || inside == find.farthest {
+        if !is_certain || inside < Tier::Members {
+            return missed;
+        }
+        // Members that are lost or removed were not asked.
+        if !has_public_root
+            && let Err(Error::Find(FindError::NotFound { cid, members, outside })) = &mut missed
+        {
+            let is_pinned = search.is_private_root(cid).await;
+            match is_pinned {
+                Some(is_pinned) => outside.is_private_root = is_pinned,
+                None => *members = with_unknown(*members),
+            }
+            if is_pinned != Some(false) {
+                return missed;
+            }
+        }
+        if inside == find.farthest {
             return missed;
         }
         let outside = look(None, find.farthest).await;
@@ -130,6 +153,19 @@ impl Access {
             search.found.get_or_init(|| None);
         }
         outside
+    }
+}
+
+impl Search {
+    /// `None` if no master has answered.
+    async fn is_private_root(&self, cid: &Cid) -> Option<bool> {
+        let keys = |audience: &Audience| Vec::from_iter(versions(cid).map(|it| audience.key(&it)));
+        for some in self.audiences.chunks(SEARCHED_AT_ONCE) {
+            if self.masters.has_stored_pin(&Vec::from_iter(some.iter().flat_map(keys))).await? {
+                return Some(true);
+            }
+        }
+        Some(false)
     }
 }
 

@@ -30,7 +30,8 @@ fn find(silent: u32, parts: Option<PartsMiss>) -> Found {
             (Asked { without: 1, silent }, Missed { parts, ..Missed::default() });
         Err(FindError::NotFound { cid: cids[0], members, outside }.into())
     };
-    Access::among(vec![Audience::of_user(1)]).find(find, ask).now_or_never().unwrap()
+    let access = Access::among(vec![Audience::of_user(1)], &Remotes::default());
+    access.find(find, ask).now_or_never().unwrap()
 }
 
 #[test]
