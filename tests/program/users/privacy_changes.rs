@@ -140,7 +140,6 @@ async fn the_root_of_a_private_pin_without_holders_is_not_requested_outside() {
     let token_file = alice.token_file.clone();
     alice.says(&["add", "--cid-version", "0", "--private", "--on", "w", &secret]).await;
     worker.kill().await;
-    master.until(&["node", "show", "w"], |it| it["liveness"] != "alive").await;
     master.says(&["--yes", "node", "rm", "w"]).await;
     for node in [&master, &leecher] {
         node.until(&["node", "ls"], |all| all.as_array().unwrap().len() == 2).await;
