@@ -23,7 +23,7 @@ pub mod remotes;
 
 use bitswap::Bitswap;
 pub use providers::Providers;
-use remotes::{PartsMiss, Remotes};
+use remotes::{PartsMiss, PrivateRoot, Remotes};
 
 /// See the module. The default has no source.
 #[derive(Clone, Default)]
@@ -50,8 +50,8 @@ pub struct Missed {
     pub parts: Option<PartsMiss>,
     /// Whether a peer has sent it, and it is over the limit of a block.
     pub is_too_large: bool,
-    /// Whether it is the root of a private pin that the reader may read, so that no public source was asked.
-    pub is_private_root: bool,
+    /// Why no public source was asked.
+    pub private_root: Option<PrivateRoot>,
 }
 
 impl Missed {
@@ -61,6 +61,7 @@ impl Missed {
             || self.network.is_some()
             || self.has_remote_failed
             || self.parts.is_some()
+            || self.private_root.is_some()
     }
 
     /// The end of a sentence about the block, beginning with a semicolon; empty if there is nothing to say of the network
@@ -78,7 +79,11 @@ impl Missed {
             }
             None => "",
         };
-        let pin = if self.is_private_root { "; it is the root of a private pin" } else { "" };
+        let pin = match self.private_root {
+            Some(PrivateRoot::Pinned) => "; it is the root of a private pin",
+            Some(PrivateRoot::Unanswered) => "; no master said whether it is a private pin",
+            None => "",
+        };
         parts.to_owned() + pin + remote + &self.network.map(text).unwrap_or_default()
     }
 }

@@ -10,12 +10,12 @@ use futures_util::future::join_all;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::outside::remotes::{FromRemotes, PartsMiss};
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::content::fetch::{Config, FOUND_BYTES_MAX};
 use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
 use ipfs_kit_core::ops::{self, PartHolders, PartLocateRequest, PartLocations, PartPlace};
 use ipfs_kit_core::remote::locator::BlockKey;
 use ipfs_kit_handlers::layouts::has_layouts;
+use ipfs_kit_handlers::private::granted_caller;
 use ipfs_kit_parts::Group;
 use tokio::time::Instant;
 
@@ -33,11 +33,7 @@ impl Layouts {
         &self,
         request: PartLocateRequest,
     ) -> Result<PartLocations, Failure> {
-        let (audience, node) =
-            (request.cids.first().and_then(|it| it.audience()), self.ctx.local_caller());
-        let token = audience
-            .and_then(|it| self.ctx.cluster.members.grants.read(|grants| grants.get(&it).copied()));
-        let caller = token.map_or(node, |token| node.presenting(Credential::Token(token)));
+        let caller = granted_caller(&self.ctx, request.cids.first().and_then(|it| it.audience()));
         self.ctx.ask_for::<ops::LayoutLocate>(request, caller).await
     }
 

@@ -9,7 +9,6 @@ use futures_util::{StreamExt, TryFutureExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::outside::remotes::FromRemotes;
 use ipfs_kit_content::cid::{Cid, verify};
-use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id;
 use ipfs_kit_core::ops::{
@@ -19,7 +18,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::remote::catalog::STEP_ITEMS_MAX;
 use ipfs_kit_core::remote::ranges::{self, MergedRange, RANGE_BYTES_MAX};
 use ipfs_kit_core::remote::{RemoteError, RemoteFault};
-use ipfs_kit_handlers::private::may_read;
+use ipfs_kit_handlers::private::{granted_caller, may_read};
 use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -74,11 +73,7 @@ fn may_read_packs(ctx: &Context, caller: Caller) -> bool {
 }
 
 async fn read_through_master(ctx: &Context, request: RemoteCids) -> FromRemotes {
-    let audience = request.cids.first().and_then(|cid| cid.audience());
-    let token =
-        audience.and_then(|it| ctx.cluster.members.grants.read(|grants| grants.get(&it).copied()));
-    let node = ctx.local_caller();
-    let caller = token.map_or(node, |token| node.presenting(Credential::Token(token)));
+    let caller = granted_caller(ctx, request.cids.first().and_then(|cid| cid.audience()));
     let check = |PushedBlocks(blocks)| {
         let blocks = blocks.into_iter().map(|(cid, block)| (cid.to_cid(), block));
         on_bulk_lane(ctx, move || {

@@ -62,3 +62,10 @@ pub fn grant(ctx: &Context, own: Option<Audience>, caller: Caller) {
         ctx.cluster.members.grants.write(|grants| grants.insert(own, token));
     }
 }
+
+/// This node, with the token that [`grant`] has remembered for an audience.
+pub fn granted_caller(ctx: &Context, audience: Option<Audience>) -> Caller {
+    let token = ctx.cluster.members.grants.read(|grants| grants.get(&audience?).copied());
+    let node = ctx.local_caller();
+    token.map_or(node, |token| node.presenting(Credential::Token(token)))
+}

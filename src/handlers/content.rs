@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{ByteRange, Failure, OpenFile, Walked};
 use ipfs_kit_actors::causes::with_causes;
@@ -17,7 +16,7 @@ use ipfs_kit_actors::content::file_bytes;
 pub use ipfs_kit_actors::content::file_bytes::kind_of;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader, Error, Stored};
-use ipfs_kit_actors::content::outside::remotes::PartsMiss;
+use ipfs_kit_actors::content::outside::remotes::{PartsMiss, PrivateRoot};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
@@ -33,7 +32,6 @@ use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     self, CidRequest, ContentInfo, Handles, LsPage, LsRequest, PathRequest, PinInfo,
-    PinKnownRequest,
 };
 use ipfs_kit_core::pin::{ContentKind, ReplicaState};
 use tokio::time::Instant;
@@ -231,17 +229,6 @@ async fn holders(ctx: &Context, root: Cid) -> Vec<NodeId> {
     }
 }
 
-/// Whether one of these roots has a pin whose content has been in the cluster; `None` if no master has answered. A pin
-/// gets its size or its parts from its first copy.
-pub async fn has_stored_pin(ctx: &Context, roots: &[ParsedCid]) -> Option<bool> {
-    let ask = |root: &ParsedCid| {
-        ctx.ask::<ops::PinKnown>(PinKnownRequest { cid: Some(root.into()), ..Default::default() })
-    };
-    let asked = try_join_all(Vec::from_iter(roots.iter().map(ask)));
-    let pages = tokio::time::timeout(HOLDERS_WITHIN, asked).await.ok()?.ok()?;
-    Some(pages.iter().flat_map(|page| &page.items).any(|pin| pin.size_bytes.is_some() || pin.split))
-}
-
 impl Handles<ops::ContentStat, Caller> for Context {
     async fn handle(&self, request: PathRequest, caller: Caller) -> Result<ContentInfo, Failure> {
         content_stat(self, request, caller).await
@@ -351,7 +338,7 @@ pub fn read_failure(error: &Error) -> Failure {
             failure(Code::Unavailable, text).hint("try again; `remote.status` shows what is wrong")
         }
         Error::Find(FindError::NotFound { outside, .. })
-            if outside.is_private_root || matches!(outside.parts, Some(PartsMiss::UnreadLists | PartsMiss::Unavailable)) =>
+            if outside.private_root == Some(PrivateRoot::Pinned) || matches!(outside.parts, Some(PartsMiss::UnreadLists | PartsMiss::Unavailable)) =>
         {
             failure(Code::Unavailable, text).hint(
                 "try again; if `status` names a damaged pin, bring back its holders, or remove the pin",

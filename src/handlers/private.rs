@@ -2,6 +2,7 @@
 
 pub mod copying;
 pub mod pins;
+pub mod roots;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use ipfs_kit_core::ops::{self, Nothing};
 use ipfs_kit_core::private::put_audience;
 use ipfs_kit_core::records::TableId;
 
-pub use crate::audiences::{access, grant, may_read, own_audience, readable};
+pub use crate::audiences::{access, grant, granted_caller, may_read, own_audience, readable};
 use crate::callers::Privacy;
 use crate::content::{blocks_of, read_failure};
 use crate::{Caller, Context, failure};

@@ -124,6 +124,8 @@ pub enum Feature {
     Layouts,
     /// An automatic change of role has no effect if it is not due at its committed time.
     TimedDecisions,
+    /// Masters say whether a block that no member has is the root of a private pin.
+    PrivateRoots,
 }
 
 impl Level {
@@ -173,7 +175,7 @@ impl Level {
             | Feature::Pushes => 14,
             Feature::Secrets | Feature::Hosts | Feature::Sites => 15,
             Feature::Delegation | Feature::Private | Feature::EncryptedRemotes => 16,
-            Feature::Layouts | Feature::TimedDecisions => 17,
+            Feature::Layouts | Feature::TimedDecisions | Feature::PrivateRoots => 17,
         };
         self.0 >= since
     }

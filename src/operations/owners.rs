@@ -95,7 +95,7 @@ unary! {
         NodeHost NodeRetire PinAdd PinAdopt
         PinAssigned PinCheck PinClaims PinExplain PinFetching PinHurry PinKnown PinLs PinMeasure PinProgress
         PinPush PinRecover PinRm PinSet PinSizes
-        PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
+        PinStatus PinStored PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
         RaftLog RaftPeersShow RaftSnapshotTake RoleAdvised RoleShow RolesDecided RolesPlanned RoutingClosest
         RoutingFindPeer RoutingFindProviders RoutingProvide StoreGc StoreLease StoreLs StoreStat SwarmConnect
         SwarmDisconnect SwarmPeers SwarmPing TaskCancel TaskChanges TaskCheck TaskExplain TaskForecast

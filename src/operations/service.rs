@@ -6,13 +6,13 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure, Io};
 use ipfs_kit_actors::content::leases::LeaseVerdict;
-use ipfs_kit_actors::content::outside::remotes::{FromRemotes, RemoteReader};
+use ipfs_kit_actors::content::outside::remotes::{FromRemotes, PrivateRoot, RemoteReader};
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::node::service::NodeService;
 use ipfs_kit_actors::tasks::runner::{BatchJob, Job, Updates};
 use ipfs_kit_content::cid::Cid as BlockCid;
 use ipfs_kit_core::access::Credential;
-use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::id::{Audience, Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
@@ -22,12 +22,12 @@ use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_handlers::adding::judge;
-use ipfs_kit_handlers::content::has_stored_pin;
 use ipfs_kit_handlers::index::upkeep::flush_as_leader;
 use ipfs_kit_handlers::jobs::batch::do_batch;
 use ipfs_kit_handlers::jobs::do_job;
 use ipfs_kit_handlers::layouts::has_layouts;
 use ipfs_kit_handlers::private::blocks_of_pin;
+use ipfs_kit_handlers::private::roots::private_root;
 use ipfs_kit_handlers::{Caller, Services};
 use ipfs_kit_remotes::reads::note_read;
 use ipfs_kit_remotes::release::check_before_archiving;
@@ -227,7 +227,11 @@ impl RemoteReader for Operations {
         })
     }
 
-    fn has_stored_pin<'a>(&'a self, roots: &'a [BlockCid]) -> BoxFuture<'a, Option<bool>> {
-        Box::pin(has_stored_pin(&self.ctx, roots))
+    fn private_root<'a>(
+        &'a self,
+        root: &'a BlockCid,
+        audiences: &'a [Audience],
+    ) -> BoxFuture<'a, Option<PrivateRoot>> {
+        Box::pin(private_root(&self.ctx, root, audiences))
     }
 }

@@ -49,6 +49,15 @@ pub enum PartsMiss {
     Unavailable,
 }
 
+/// Why a block that no member has does not count as public.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PrivateRoot {
+    /// It is the root of a private pin that the reader may read.
+    Pinned,
+    /// No master has said whether it is.
+    Unanswered,
+}
+
 /// Reads blocks from the remotes.
 pub trait RemoteReader: Send + Sync {
     /// Whether there is a remote with packs, or a part.
@@ -69,8 +78,12 @@ pub trait RemoteReader: Send + Sync {
     /// The same for the blocks of a private pin, which may also be copied from public content in the cluster.
     fn private_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes>;
 
-    /// Whether one of these roots has a pin whose content has been in the cluster; `None` if no master has answered.
-    fn has_stored_pin<'a>(&'a self, roots: &'a [Cid]) -> BoxFuture<'a, Option<bool>>;
+    /// `None` if a master says that none of these audiences has a pin of this root that has had its content.
+    fn private_root<'a>(
+        &'a self,
+        root: &'a Cid,
+        audiences: &'a [Audience],
+    ) -> BoxFuture<'a, Option<PrivateRoot>>;
 }
 
 /// See the module. It has nothing until it is connected; clones share that.
@@ -121,12 +134,9 @@ impl Remotes {
         }
     }
 
-    /// See [`RemoteReader::has_stored_pin`].
-    pub async fn has_stored_pin(&self, roots: &[Cid]) -> Option<bool> {
-        match self.0.read(|reader| reader.as_ref()?.upgrade()) {
-            Some(reader) => reader.has_stored_pin(roots).await,
-            None => Some(false),
-        }
+    /// See [`RemoteReader::private_root`].
+    pub async fn private_root(&self, root: &Cid, audiences: &[Audience]) -> Option<PrivateRoot> {
+        self.0.read(|reader| reader.as_ref()?.upgrade())?.private_root(root, audiences).await
     }
 
     async fn for_pin(&self, cids: &[Cid], pace: Paced<'_>) -> FromRemotes {

@@ -43,6 +43,16 @@ impl ClusterState {
         pin.pinned_on().next().is_some() || self.has_complete_layout(&pin.spec.cid)
     }
 
+    /// Whether a root has a pin whose content is or has been on a member or a remote.
+    pub fn was_stored(&self, root: &Cid) -> bool {
+        let Some((slot, pin)) = self.pins.slot(root).zip(self.pins.get(root)) else { return false };
+        !self.never_complete.contains(slot.0)
+            || pin.read().spec.origin.is_some()
+            || self.has_complete_layout(root)
+            || self.has_intact_copy(root)
+            || self.has_only_damaged_copies(root)
+    }
+
     /// What to commit for a holder's report. A partial replica that does not fit is released, unless it may have the last
     /// copy of a block of a pin that was complete once.
     pub(super) fn judge_report(

@@ -1,6 +1,7 @@
 //! Private pins. To the state, the private and the public pin of a CID are two pins with different roots.
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::outside::remotes::PrivateRoot;
 use ipfs_kit_core::claim::options::Predecessor;
 use ipfs_kit_core::claim::{Claim, Source};
 use ipfs_kit_core::error_code::Code;
@@ -9,6 +10,7 @@ use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 
+use crate::private::roots::private_root;
 use crate::private::{check_claimable, locate, own_audience, register};
 use crate::{Caller, Context, Privacy, failure};
 
@@ -22,9 +24,15 @@ pub async fn own_form(ctx: &Context, cid: &Cid, caller: Caller) -> Cid {
     let Some(own) = audience_in_use(ctx, caller).filter(|_| !cid.is_private()) else {
         return cid.clone();
     };
-    // A member that is down must not fail other pins.
     let owner = Caller { privacy: Privacy::Within(own), ..caller };
-    locate(ctx, cid, owner).await.unwrap_or_else(|_| cid.clone())
+    if let Ok(found) = locate(ctx, cid, owner).await {
+        return found;
+    }
+    // A member that is down must not fail other pins.
+    match private_root(ctx, &cid.to_cid(), &[own]).await {
+        Some(PrivateRoot::Pinned) => cid.for_audience(Some(own)),
+        Some(PrivateRoot::Unanswered) | None => cid.clone(),
+    }
 }
 
 /// On the leader: checks a request's root, and relates it to the caller's claims on the other form of the same CID.

@@ -139,21 +139,30 @@ async fn the_root_of_a_private_pin_without_holders_is_not_requested_outside() {
     let alice = User::add(&place, &master, &worker, "alice", &[]).await;
     let token_file = alice.token_file.clone();
     alice.says(&["add", "--cid-version", "0", "--private", "--on", "w", &secret]).await;
+    // A pin of a part of other content has no size.
+    let (_, tree) = (file(&place, "tree/part"), place.path("tree"));
+    let tree = root(&alice.json(&["add", "-r", "--private", "--on", "w", text(&tree)]).await);
+    let part = alice.json(&["ls", &tree]).await[0]["cid"].as_str().unwrap().to_owned();
+    alice.says(&["pin", "add", &part, "--on", "w", "--wait"]).await;
+    let operators =
+        root(&master.json(&["add", "--private", "--on", "m", &file(&place, "operators")]).await);
     worker.kill().await;
     master.says(&["--yes", "node", "rm", "w"]).await;
     for node in [&master, &leecher] {
         node.until(&["node", "ls"], |all| all.as_array().unwrap().len() == 2).await;
         let alice = User { node, token_file: token_file.clone() };
         let copy = ["files", "cp", &format!("/ipfs/{cid}"), "/copy"];
-        for args in [&["cat", &cid][..], &["cat", &v1], &copy] {
+        for args in [&["cat", &cid][..], &["cat", &v1], &["cat", &part], &copy] {
             alice.run(args).await.refused(1, "E_UNAVAILABLE", &["root of a private pin"]);
         }
     }
     master.run(&["cat", &cid]).await.refused(1, "E_UNAVAILABLE", &["root of a private pin"]);
+    leecher.run(&["cat", &operators]).await.refused(3, "E_NOT_FOUND", &[]);
+    let alice = User { node: &leecher, token_file };
+    assert_eq!(alice.json(&["pin", "add", &v1]).await["private"], true);
 
     // A pin that has never had its content does not hide it, nor does the pin of another user.
-    let alice = User { node: &leecher, token_file };
-    alice.says(&["pin", "add", &other, "--private"]).await;
+    alice.says(&["pin", "add", &other, "--private", "--spread"]).await;
     assert!(alice.says(&["cat", &other]).await.contains(CONTENT));
     let bob = User::add(&place, &master, &master, "bob", &[]).await;
     bob.says(&["add", "--private", &file(&place, "own")]).await;

@@ -9,14 +9,13 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ipfs_kit_content::cid::{Cid, versions};
+use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::private::{self, Audience};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_store::blocks::BlockStore;
 
 use super::Error;
 use crate::content::ipfs::{FindBlocks, FindError, stored};
-use crate::content::members::with_unknown;
 use crate::content::outside::remotes::Remotes;
 
 /// Audiences that an administrator's read searches concurrently.
@@ -134,16 +133,11 @@ impl Access {
         }
         // Members that are lost or removed were not asked.
         if !has_public_root
-            && let Err(Error::Find(FindError::NotFound { cid, members, outside })) = &mut missed
+            && let Err(Error::Find(FindError::NotFound { cid, outside, .. })) = &mut missed
+            && let Some(answer) = search.masters.private_root(cid, &search.audiences).await
         {
-            let is_pinned = search.is_private_root(cid).await;
-            match is_pinned {
-                Some(is_pinned) => outside.is_private_root = is_pinned,
-                None => *members = with_unknown(*members),
-            }
-            if is_pinned != Some(false) {
-                return missed;
-            }
+            outside.private_root = Some(answer);
+            return missed;
         }
         if inside == find.farthest {
             return missed;
@@ -153,19 +147,6 @@ impl Access {
             search.found.get_or_init(|| None);
         }
         outside
-    }
-}
-
-impl Search {
-    /// `None` if no master has answered.
-    async fn is_private_root(&self, cid: &Cid) -> Option<bool> {
-        let keys = |audience: &Audience| Vec::from_iter(versions(cid).map(|it| audience.key(&it)));
-        for some in self.audiences.chunks(SEARCHED_AT_ONCE) {
-            if self.masters.has_stored_pin(&Vec::from_iter(some.iter().flat_map(keys))).await? {
-                return Some(true);
-            }
-        }
-        Some(false)
     }
 }
 

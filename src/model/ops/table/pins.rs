@@ -92,6 +92,9 @@ macro_rules! rows {
                 /// show a pin and its replicas
                 PinStatus = "pin.status" [Everyone, Ipfs, Leader] Read:
                     CidRequest => PinInfo, CID;
+                /// say which of these private roots have a pin that has had its content
+                PinStored = "pin.stored" [Everyone, Cluster, Master, Internal] Read @ PrivateRoots:
+                    RemoteCids => RemoteCids, r#"{"cids":[]}"#;
                 /// count all pins by state
                 PinSummarize = "pin.summary" [Everyone, Cluster, AnyMaster, Internal]:
                     Nothing => PinSummary, "{}";
