@@ -114,7 +114,7 @@ impl Guide {
     fn other_masters(&self) -> Vec<NodeId> {
         let mut masters: Vec<_> = self.view.read(|view| {
             let others = view.members().values().filter(|m| m.id != self.node);
-            let masters = others.filter(|m| m.spec.role == Role::Master);
+            let masters = others.filter(|m| m.spec.role == Role::Master && !m.has_left_raft());
             masters.map(|m| (m.liveness == Liveness::Lost, m.id)).collect()
         });
         masters.sort_unstable();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ipfs_kit_core::cluster::sync::Arrivals;
 use ipfs_kit_core::content::scrub::Progress;
 use ipfs_kit_core::id::{ClusterId, NodeId};
-use ipfs_kit_core::member::{MemberSpec, Role};
+use ipfs_kit_core::member::{MemberSpec, RaftStanding, Role};
 use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::private::Privacy;
 use ipfs_kit_core::proto::Usage;
@@ -212,6 +212,17 @@ impl Cluster {
             return consensus.state.read(|state| look(state.records()));
         }
         self.view.read(|view| look(view.records()))
+    }
+
+    /// Whether this node is a master whose state may answer for the cluster. That of a new master and of one that has left
+    /// Raft is behind its view. A voter's counts regardless, since without a leader there is no better one.
+    pub fn has_state(&self) -> bool {
+        let (seen, is_voter) = self.view.read(|view| {
+            let own = view.members().get(&self.node);
+            (view.index(), own.is_some_and(|it| it.raft == RaftStanding::Voter))
+        });
+        self.consensus.status.read(|status| status.running)
+            && (is_voter || self.consensus.state.read(|state| state.index()) >= seen)
     }
 
     /// Whether anybody has ever stored private content.

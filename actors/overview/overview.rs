@@ -77,7 +77,7 @@ fn has_overview(cluster: &Cluster) -> bool {
 /// Whether this node is a master whose state has reached its own membership.
 fn counts_pins(ctx: &Context) -> bool {
     let cluster = &ctx.cluster;
-    cluster.consensus.status.read(|status| status.running)
+    cluster.has_state()
         && cluster.consensus.state.read(|state| state.members().contains_key(&cluster.node))
 }
 

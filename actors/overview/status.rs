@@ -31,7 +31,7 @@ const MEASURE_WITHIN: Duration = Duration::from_millis(500);
 
 fn status(ctx: &Context) -> ClusterStatus {
     let cluster = &ctx.cluster;
-    let is_master = cluster.consensus.status.read(|status| status.running);
+    let is_master = cluster.has_state();
     let led = cluster.outlook.check_quorum().is_ok();
     let (leader, term) = (cluster.guide.leader(), cluster.guide.term());
     let away = cluster.outlook.away();
@@ -63,7 +63,7 @@ fn status(ctx: &Context) -> ClusterStatus {
 /// The pins by state, and what to say about them first.
 async fn pin_summary(ctx: &Context) -> (Option<PinSummary>, Vec<String>) {
     let cluster = &ctx.cluster;
-    let is_master = cluster.consensus.status.read(|status| status.running);
+    let is_master = cluster.has_state();
     // A lost quorum has a warning of its own.
     let may_ask = cluster.outlook.check_quorum().is_ok()
         && cluster.view.read(|view| view.level().has(Feature::PinSummary));

@@ -2,7 +2,7 @@
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::health::{ClusterFacts, Facts, NodeHealth, RaftFacts, judge};
-use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
+use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{self, Handles, Nothing};
 use ipfs_kit_core::restart::Importance;
 use ipfs_kit_supervision::{NodeView, Snapshot, State};
@@ -30,11 +30,9 @@ fn cluster_facts(ctx: &Context) -> ClusterFacts {
     let is_master = ctx.role.read(|role| *role) == Role::Master;
     let raft = is_master.then(|| {
         // A leaving master is removed from Raft first; from then on its session shows whether a leader exists.
-        let is_dropped = cluster.view.read(|view| {
-            view.members().get(&cluster.node).is_some_and(|own| {
-                own.liveness == Liveness::Draining && own.raft == RaftStanding::None
-            })
-        });
+        let is_dropped = cluster
+            .view
+            .read(|view| view.members().get(&cluster.node).is_some_and(Member::has_left_raft));
         let writing = cluster.consensus.writing.read(|writing| *writing);
         cluster.consensus.status.read(|status| RaftFacts {
             running: status.running,

@@ -268,7 +268,7 @@ impl Handles<ops::NodeKnown, Caller> for Context {
         let members: Vec<Member> =
             cluster.view.read(|view| view.members().values().cloned().collect());
         let consensus = &cluster.consensus;
-        let has_all = consensus.status.read(|status| status.running);
+        let has_all = cluster.has_state();
         let info = |member: &Member| {
             let count = |state: &ClusterState| state.holding_count(member.id) as u64;
             let pins = has_all.then(|| consensus.state.read(count));

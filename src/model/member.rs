@@ -251,6 +251,11 @@ impl Member {
         self.spec.role != Role::Master && self.raft == RaftStanding::None
     }
 
+    /// Whether it is leaving and out of Raft. A master then stays until its replicas have moved, and gets no log.
+    pub fn has_left_raft(&self) -> bool {
+        self.liveness == Liveness::Draining && self.raft == RaftStanding::None
+    }
+
     /// Whether its copies count as present.
     pub fn is_present(&self) -> bool {
         !matches!(self.liveness, Liveness::Lost)

@@ -194,7 +194,7 @@ fn runs_here(ctx: &Context, info: &OpInfo) -> bool {
     let consensus = ctx.consensus();
     match info.site {
         Site::Local | Site::Any => true,
-        Site::AnyMaster => consensus.status.read(|status| status.running),
+        Site::AnyMaster => ctx.cluster.has_state(),
         // One that no leader feeds shows the past.
         Site::Master => consensus.is_moving() && ctx.cluster.guide.follows(),
         Site::Leader => consensus.leading(),

@@ -3,17 +3,20 @@
 
 use std::time::Duration;
 
+use ipfs_kit_actors::api::{self, AddOptions};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    LeaderTransfer, LeaderTransferRequest, NodeRole, NodeRoleRequest, SitePublish,
-    SitePublishRequest,
+    LeaderTransfer, LeaderTransferRequest, NodeLeave, NodeRequest, NodeRole, NodeRoleRequest,
+    Nothing, PinKnown, PinKnownRequest, SitePublish, SitePublishRequest, Status,
 };
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::node::Phase;
 use ipfs_kit_simulations::cluster::{self, Cluster, JoinSite, Machine};
+use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::faults::{Child, ChildFailure, Cut, Fault};
 use ipfs_kit_simulations::runner::play_scene_with;
+use ipfs_kit_simulations::scenarios::client::{self, Added};
 use ipfs_kit_simulations::scenarios::{convergence, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
@@ -362,6 +365,42 @@ fn a_former_master_leaves_admission_to_the_others() {
         assert!(error.to_string().contains("not an active master"), "{error}");
         let (_, leader) = stage.cluster.borrow().leader().expect("somebody leads");
         assert_eq!(leader.state(|it| it.members().len()), Some(2));
+        Ok(())
+    });
+}
+
+/// It stays a member for as long as it has the only copy of a pin, and its state stays as it was when Raft dropped it.
+#[test]
+fn a_leaving_master_does_not_answer_from_its_old_state() {
+    let members = [("m1", Role::Master), ("m2", Role::Master), ("w1", Role::Worker)];
+    play_scene_with(&members, 61, async |stage| {
+        story::gather(stage).await?;
+        let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+        let node = cluster.borrow().machine(OTHER).node().unwrap();
+        let mut options = AddOptions::default();
+        options.constraint.nodes.insert(node);
+        (options.replicas_min, options.replicas_max) = (Some(1), Some(1));
+        stage.during(client::add(&cluster, &ledger, OTHER, Content::small(61, 0), options)).await?;
+        let (_, leader) = cluster.borrow().leader().unwrap();
+        stage
+            .during(leader.operate::<NodeLeave>(NodeRequest { node: node.to_string() }))
+            .await?
+            .unwrap();
+        stage.pass(A_WHILE_MS).await?;
+
+        let options = AddOptions { replicas_min: Some(1), ..AddOptions::default() };
+        let adding = client::add(&cluster, &ledger, MASTER, Content::small(61, 1), options);
+        let Added::Acknowledged(cid) = stage.during(adding).await? else { panic!("not added") };
+        stage.pass(A_WHILE_MS).await?;
+        for host in (0..members.len()).map(HostId) {
+            let request = PinKnownRequest { cid: Some(cid.clone()), ..PinKnownRequest::default() };
+            let asked = client::ask(&cluster, host, "show a pin", |node| async move {
+                let known = api::run::<PinKnown>(&*node, request).await?;
+                Ok((known.items.len(), api::run::<Status>(&*node, Nothing {}).await?.pins.unwrap()))
+            });
+            let (known, summary) = stage.during(asked).await?.unwrap();
+            assert_eq!((known, summary.by_status.total()), (1, 2), "{host}");
+        }
         Ok(())
     });
 }
