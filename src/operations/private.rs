@@ -109,6 +109,7 @@ fn roots_in<'a>(name: &str, request: &'a mut dyn Any) -> Vec<&'a mut Cid> {
         CidRequest, it => vec![&mut it.cid];
         ops::PinArchiveRequest, it => vec![&mut it.cid];
         ops::PinClaimsRequest, it => vec![&mut it.cid];
+        ops::PinDamageRequest, it => vec![&mut it.cid];
         ops::PinKnownRequest, it => it.cid.iter_mut().collect();
         ops::PinRmRequest, it => vec![&mut it.cid];
         ops::PinSetRequest, it => vec![&mut it.cid];

@@ -117,6 +117,9 @@ async fn no_read_on_any_member_tells_private_content_from_absent_content() {
         for cid in &private[..2] {
             let (statuses, shown) = read_all(node, cid, &alice.token()).await;
             assert!(shown >= 10, "the owner saw it {shown} times: {statuses:?}");
+            let of_pin =
+                |(case, _): &&(String, u16)| *cid == private[0] && case.contains("call/pin");
+            assert!(statuses.iter().filter(of_pin).all(|it| it.1 == 200), "{statuses:?}");
         }
         for token in [String::new(), bob.token()] {
             let (expected, _) = read_all(node, &absent, &token).await;
