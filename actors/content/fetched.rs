@@ -5,6 +5,7 @@ use std::ops::AddAssign;
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::links::links;
+use ipfs_kit_content::private;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
@@ -38,7 +39,7 @@ impl AddAssign for Transferred {
 #[derive(Debug, thiserror::Error)]
 pub enum TransferError {
     /// No source has a block, or none answers.
-    #[error("no source has {cid} ({last})")]
+    #[error("no source has {} ({last})", private::public(.cid))]
     NotFound {
         /// The first block that is missing.
         cid: Cid,
@@ -169,3 +170,6 @@ pub fn is_full(error: &PutError) -> bool {
 pub(crate) fn invalid(error: WalkError) -> TransferError {
     TransferError::Invalid { reason: with_causes(&error) }
 }
+
+#[cfg(test)]
+mod tests;
