@@ -131,7 +131,7 @@ impl Access {
         if !is_certain || inside < Tier::Members {
             return missed;
         }
-        // Members that are lost or removed were not asked.
+        // Its holders may have been removed, or have lost their blocks.
         if !has_public_root
             && let Err(Error::Find(FindError::NotFound { cid, outside, .. })) = &mut missed
             && let Some(answer) = search.masters.private_root(cid, &search.audiences).await
