@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the word count as a WebAssembly module, or with --native as a program for this machine. Needs Go 1.21 or newer.
+# Builds the word count as a WebAssembly module, or with --native as a program for this machine. Needs Go 1.27 or newer.
 set -euo pipefail
 
 if [ "${1:-}" = --native ]; then

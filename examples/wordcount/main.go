@@ -13,10 +13,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -88,13 +89,8 @@ func (c counts) addLine(line string) error {
 }
 
 func (c counts) write(path string) error {
-	words := make([]string, 0, len(c))
-	for word := range c {
-		words = append(words, word)
-	}
-	sort.Strings(words)
 	var table []byte
-	for _, word := range words {
+	for _, word := range slices.Sorted(maps.Keys(c)) {
 		table = fmt.Appendf(table, "%s\t%d\n", word, c[word])
 	}
 	return os.WriteFile(path, table, 0o644)

@@ -8,7 +8,7 @@
 #   --trials FILE        the ipfs-kit-trials binary
 #   --files N            the number of files in each count
 #
-# Whatever is not given is built from this clone. Needs Go 1.21 or newer.
+# Whatever is not given is built from this clone. Needs Go 1.27 or newer.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 
