@@ -24,5 +24,6 @@ need_fuse
 need_peer --kubo kubo
 need_peer --garage garage
 need_peer --rclone rclone
-python_env "$2" ipfsspec==0.6.0 webdataset ray==2.61.0
+source "$repository/benches/fan_out/env.sh"
+python_env "$2" ipfsspec==0.6.0 webdataset
 run_cases "$@"

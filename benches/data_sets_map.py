@@ -1,6 +1,8 @@
 """`kit.map` of a trivial function, against Ray with one task for each local file."""
 
+import json
 import os
+import subprocess
 import sys
 import tempfile
 import time
@@ -8,7 +10,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from compare_report import Row
-from fan_out.peers import WARM_UP_TASKS, ray_cluster
 from harness.runner import Network
 from python_loader_nodes import kit_of, start_master, start_worker
 
@@ -31,11 +32,11 @@ def mapping(network: Network) -> Iterator[Row]:
         node.stop()
 
     # The paths of Ray's sockets must be short.
-    home, paths = Path(network.enter_context(tempfile.TemporaryDirectory())), list(map(str, directory.iterdir()))
-    with ray_cluster("", home, lambda path, *_: len(Path(path).read_bytes())) as run:
-        run(paths[:WARM_UP_TASKS], "")
-        started = time.perf_counter()
-        assert run(paths, "") == [100] * count
-        theirs = count / (time.perf_counter() - started)
+    home = network.enter_context(tempfile.TemporaryDirectory())
+    script = Path(__file__).parent / "fan_out" / "ray_sizes.py"
+    subprocess.run([os.environ["FAN_OUT_PYTHON"], "-B", script, directory, home], check=True)
+    sizes, seconds = json.loads(Path(home, "result").read_text())
+    assert sizes == [100] * count
+    theirs = count / seconds
     for what, rate in ours.items():
         yield Row(f"`kit.map` over {count:,} files, {what}", "files/s", rate, "Ray", theirs)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs Ray and Dask, and runs the benchmark `fan-out` against them. Both run in a network namespace that has only
-# loopback, which needs unshare (util-linux) and ip (iproute2). It fails on a wrong result or a missed goal.
+# loopback, which needs unshare (util-linux) and ip (iproute2). Installing them needs micromamba. It fails on a wrong
+# result or a missed goal.
 #
 # Usage: benches/fan_out.sh --program FILE --bench FILE [--percent N] [--json]
 #
@@ -11,6 +12,5 @@
 source "$(dirname "$0")/../tests/harness/lib.sh"
 
 [ $# -ge 4 ] && [ "$1" = --program ] && [ "$3" = --bench ] || usage
-ray=2.61.0 dask=2026.11.0
-need_venv "$peers_cache/ray-$ray-dask-$dask" "ray==$ray" "dask[distributed]==$dask"
-FAN_OUT_PYTHON=$python exec "$4" --binary "$2" "${@:5}" fan-out
+source "$repository/benches/fan_out/env.sh"
+exec "$4" --binary "$2" "${@:5}" fan-out
