@@ -54,7 +54,7 @@ def watch(link: str, received: list[int]) -> None:
     try:
         for line in connection.getresponse():
             received[0] += line == b"event: overview\n"
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return
 
 

@@ -1,7 +1,5 @@
 """Reads of files through fsspec, on the node that has them. The two sides take turns, and the best round of each counts."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import random

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the three Python wheels into dist/wheels, for glibc 2.28 or newer (manylinux_2_28).
-# Needs the Rust toolchain, Python 3.10 or newer with venv, and a package index for maturin, Zig and hatchling.
+# Needs the Rust toolchain, Python 3.15 or newer with venv, and a package index for maturin, Zig and hatchling.
 #
 # Usage: packaging/build-wheels.sh [--binaries DIR] [--target TRIPLE]
 #
@@ -24,7 +24,7 @@ tools=$CARGO_TARGET_DIR/tools
 python3 -m venv "$tools"
 maturin='maturin[zig]'
 [ -z "$binaries" ] || maturin=maturin
-"$tools/bin/python" -m pip install --quiet "$maturin>=1.9,<2" 'hatchling>=1.26' 'wheel>=0.42' build
+"$tools/bin/python" -m pip install --quiet "$maturin>=1.17,<2" 'hatchling>=1.33' 'wheel>=0.48' build
 
 # This and copy_trees leave the two native wheels unpacked in $work/trees.
 compile_trees() {

@@ -18,7 +18,7 @@
 # There is one environment per clone and list of packages, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers/python. This
 # clone's packages are replaced on every call. `python_new_env` takes the same arguments and starts from an empty one.
 #
-# Both exit 77 if there is no Python 3.10 or newer, or if packages have to be installed and no index is reachable.
+# Both exit 77 if there is no Python 3.15 or newer, or if packages have to be installed and no index is reachable.
 
 source "$(dirname "${BASH_SOURCE[0]}")/../tests/harness/lib.sh"
 _python_source=$repository/python
@@ -74,7 +74,7 @@ _python_install() {
     rm -rf "$work/tree" "$work/wheels"
     _python_wheels "$binary" "$tools" "$work"
     [ "$1" = reuse ] || rm -rf "$work/env"
-    [ ! -e "$work/env/installed" ] || ! "$work/env/bin/python" -c '' 2>/dev/null ||
+    [ ! -e "$work/env/installed" ] || ! is_supported_python "$work/env/bin/python" ||
       "$work/env/bin/python" -m pip install --quiet --force-reinstall --no-deps "$work"/wheels/*.whl
     need_venv "$work/env" -c "$pins" "$work"/wheels/*.whl "${@:3}"
   )

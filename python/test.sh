@@ -4,7 +4,7 @@
 #   python/test.sh [PYTEST_ARGUMENT...]                  all three packages, from release builds
 #   python/test.sh --program FILE [PYTEST_ARGUMENT...]   with an existing binary, and the native module of the test build
 #
-# Exits 77 if there is no Python 3.10 or newer, or no package index. python/env.sh describes the environment.
+# Exits 77 if there is no Python 3.15 or newer, or no package index. python/env.sh describes the environment.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source "$here/env.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Cross-builds the package and the wheels for aarch64 into dist, installs them, and runs them under qemu-user.
-# Needs Debian 12 on x86-64 and Linux 6.7 or newer. As root, it installs the cross compiler and QEMU if needed.
+# Needs Debian 12 on x86-64 and Linux 6.7 or newer, and micromamba for the wheels. As root, it installs the cross
+# compiler and QEMU if needed.
 #
 # Usage: tests/aarch64.sh [package|wheels]
 source "$(dirname "$0")/harness/lib.sh"
@@ -88,13 +89,14 @@ test_package() {
 }
 
 test_wheels() {
-  local name
+  local name prefix=$cache/python-$python_version
   new_venv "$work/pip"
+  install_once "$prefix" from_conda_forge --platform linux-aarch64 --no-pyc "python=$python_version"
   packaging/build-wheels.sh --target $target
-  emulated "$cache/sysroot/usr/bin/python3.11" -m venv --without-pip "$work/env"
+  emulated "$prefix/bin/python3" -m venv --without-pip "$work/env"
   # The namespace has no network, so the dependencies are downloaded first.
   "$work/pip/bin/pip" download --quiet --disable-pip-version-check --dest "$work/wheels" --only-binary :all: \
-    --platform manylinux_2_28_aarch64 --python-version 3.11 dist/wheels/*.whl
+    --platform manylinux_2_28_aarch64 --python-version "$python_version" dist/wheels/*.whl
   emulated "$work/pip/bin/pip" --python "$work/env" install --quiet --no-index --no-compile "$work"/wheels/*.whl
   for name in ipfskit ipfskit_node; do check_notices "$work"/env/lib/*/site-packages/$name-*.dist-info/licenses; done
   emulated "$work/env/bin/ipfs-kit-wasm" </dev/null
@@ -117,7 +119,7 @@ hash aarch64-linux-gnu-gcc qemu-aarch64 2>/dev/null || {
 need_network_namespace
 emulated true || skip "needs a mount namespace"
 install_once "$cache/sysroot" from_debian -o APT::Architecture=arm64 \
-  install --download-only --no-install-recommends python3.11
+  install --download-only --no-install-recommends libc6 libgcc-s1
 if [ ! -d "$("${RUSTC:-rustc}" --print target-libdir --target $target)" ]; then
   install_once "$cache/rust" debian_rust
   export RUSTC=$cache/rust/rustc

@@ -8,7 +8,7 @@
 #   tests/install.sh pip-git     the commands of python/README.md for a git URL
 #
 # `cargo` and `pip-git` install HEAD; the others use the working tree. All parts build in CARGO_TARGET_DIR.
-# Exits 77 if the pip parts were skipped, for lack of Python 3.10 or newer or of a package index, and nothing failed.
+# Exits 77 if the pip parts were skipped, for lack of Python 3.15 or newer or of a package index, and nothing failed.
 source "$(dirname "$0")/harness/lib.sh"
 cd "$(dirname "$0")/.."
 root=$PWD

@@ -6,8 +6,6 @@ Writes the results to DIRECTORY/output, and the time without startup and warm-up
 in a new network namespace that has only loopback. Exits 77 if the system or the namespace is unavailable.
 """
 
-from __future__ import annotations
-
 import contextlib
 import csv
 import hashlib

@@ -5,8 +5,6 @@ The first run generates the data set: noisy points around four centers, as WebDa
 loader's state, so an interrupted run continues with the next batch and ends with the same weights.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import io

@@ -1,7 +1,5 @@
 """A node that is reached by its API address, usually on another machine. The kit neither starts nor stops it."""
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import os
@@ -9,13 +7,11 @@ import tempfile
 import weakref
 from collections.abc import Callable, MutableMapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _native, daemon
 from .errors import IPFSConfigurationError, IPFSConnectionError, of_native
 from .settings import Settings
-
-T = TypeVar("T")
 
 #: Arguments that configure a local node.
 _LOCAL = ("role", "ipfs_path", "cluster_name", "token")
@@ -108,7 +104,7 @@ class AttachedNode(daemon.Daemon):
         weakref.finalize(self, os.close, descriptor).atexit = False
         return f"/proc/self/fd/{descriptor}"
 
-    def with_node(self, work: Callable[[_native.Node], T]) -> T:
+    def with_node[T](self, work: Callable[[_native.Node], T]) -> T:
         """Runs a request. If nothing listens at the address, no node is started."""
         try:
             return work(self.node)

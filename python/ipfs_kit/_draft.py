@@ -167,7 +167,7 @@ class Draft(Namespace):
         condition = {} if old is None else {"replace": True, "expected": old.cid}
         try:
             self.ask("files.cp", **{"from": f"/ipfs/{new.cid}"}, to=path, **condition)
-        except (FileExistsError, FileNotFoundError):
+        except FileExistsError, FileNotFoundError:
             return False
         except IPFSError as error:
             if error.code != "E_CONFLICT":

@@ -4,8 +4,6 @@
 fields against the node's schemas.
 """
 
-from __future__ import annotations
-
 import keyword
 import reprlib
 from collections.abc import Callable, Mapping

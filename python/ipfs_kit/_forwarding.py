@@ -1,18 +1,14 @@
 """Gives the generated methods of ``_operations.py`` their behaviour."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from . import names
 
-Method = TypeVar("Method", bound=Callable[..., Any])
 
-
-def forwarded(declared: Method) -> Method:
+def forwarded[Method: Callable[..., Any]](declared: Method) -> Method:
     """Makes ``kit.name(...)`` run ``kit("name", ...)``.
 
     The node checks the keywords, and not the declared signature: an invalid request is a failed result, and a newer node

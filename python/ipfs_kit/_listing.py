@@ -1,7 +1,5 @@
 """Directory listings that are complete or fail. fsspec's own ``walk`` treats an unreadable directory as empty."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase

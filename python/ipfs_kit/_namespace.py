@@ -12,7 +12,7 @@ import re
 import tempfile
 import weakref
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ._tree import DirectoryError
 from .errors import IPFSContentNotFoundError, IPFSError, IPFSMissingBlockError, IPFSValidationError
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 #: The first component of every mutable path.
 PREFIX = "files"
 _ESCAPE = re.compile(rb"\\(?:x([0-9a-fA-F]{2})|(\\)|-)")
-
-T = TypeVar("T")
 
 
 class ExistsError(IPFSValidationError, FileExistsError):
@@ -130,7 +128,7 @@ class Snapshot:
         with contextlib.ExitStack() as stack:
             yield self._send(path, lambda kit, path: stack.enter_context(kit.stream(path)))
 
-    def _send(self, path: str, request: Callable[[ipfs_kit, str], T], may_restore: bool = True) -> T:
+    def _send[T](self, path: str, request: Callable[[ipfs_kit, str], T], may_restore: bool = True) -> T:
         try:
             return request(self._namespace.kit, self._root + path.removeprefix(PREFIX) if is_mutable(path) else path)
         except IPFSContentNotFoundError as error:

@@ -1,7 +1,5 @@
 """Chooses the node for each request of the file system."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import functools
@@ -10,7 +8,7 @@ import os
 import pickle
 import weakref
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _running, settings
 from ._native import File
@@ -20,7 +18,6 @@ from .kit import _again, ipfs_kit
 #: Root CIDs for which the kit that had them is remembered.
 REMEMBERED_ROOTS = 1024
 
-T = TypeVar("T")
 #: Returns a kit, and may have to attach to its node or start it.
 Candidate = Callable[[], ipfs_kit]
 
@@ -94,7 +91,7 @@ class Nodes:
         with contextlib.ExitStack() as stack:
             yield self.first(path, lambda kit: stack.enter_context(kit.stream(path)))
 
-    def first(self, path: str, request: Callable[[ipfs_kit], T]) -> T:
+    def first[T](self, path: str, request: Callable[[ipfs_kit], T]) -> T:
         """Goes on to the next node only if one is unreachable or lacks a block. Other answers hold for all nodes."""
         root = path.partition("/")[0]
         failures: list[OSError] = []

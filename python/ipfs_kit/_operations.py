@@ -3,8 +3,6 @@
 # mypy: disable-error-code="empty-body"
 # fmt: off
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, Literal

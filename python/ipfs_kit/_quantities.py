@@ -1,7 +1,5 @@
 """Durations, sizes and replica counts as the CLI writes them. Each parser raises ``ValueError`` with what it expects."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import re

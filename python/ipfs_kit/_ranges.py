@@ -1,7 +1,5 @@
 """Plans the reads of ``cat_ranges``. fsspec's ``merge_offset_ranges`` mishandles nested ranges before 2026.2."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -32,7 +30,8 @@ def offset(value: Any) -> int | None:
 
 def parse(paths: list[str], starts: Any, ends: Any) -> list[Range]:
     """Pairs paths with offsets. ``starts`` and ``ends`` are each a sequence, or one value for all paths."""
-    return list(map(Range, paths, _offsets("starts", starts, len(paths)), _offsets("ends", ends, len(paths))))
+    starts, ends = _offsets("starts", starts, len(paths)), _offsets("ends", ends, len(paths))
+    return list(map(Range, paths, starts, ends, strict=True))
 
 
 def plan(ranges: list[Range], max_gap: int, max_size: int) -> list[Read]:

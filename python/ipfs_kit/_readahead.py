@@ -1,7 +1,5 @@
 """The buffer of a file that is open for reading. fsspec's own reads a whole block ahead after every seek."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from fsspec.caching import BaseCache

@@ -3,8 +3,6 @@
 They are passed as variables and never written to ``config.yaml``, so they last for one run of the node.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterable, Mapping
 from typing import Any

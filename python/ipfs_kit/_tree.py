@@ -11,7 +11,7 @@ import contextlib
 import functools
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from . import names
 from .errors import (
@@ -33,7 +33,6 @@ CACHED_COMPONENTS = 4096
 #: What fsspec and zarr treat as "no such key".
 NO_SUCH_KEY = (FileNotFoundError, IsADirectoryError, NotADirectoryError)
 
-T = TypeVar("T")
 #: An entry as the node's ``stat`` and ``ls`` return it.
 Item = dict[str, Any]
 
@@ -174,7 +173,7 @@ class Tree:
         with translated(self._missing_block), self._kit().stream(file.real_path) as pieces:
             yield from pieces
 
-    def _following(self, path: str, request: Callable[[str], T]) -> tuple[str, T]:
+    def _following[T](self, path: str, request: Callable[[str], T]) -> tuple[str, T]:
         """Sends a request, and repeats it with the real path if a parent directory turns out to be a link."""
         try:
             return path, request(path)

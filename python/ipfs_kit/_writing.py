@@ -1,7 +1,5 @@
 """The methods of the file system that change ``files/...``, and its transactions."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -13,7 +11,7 @@ import stat
 import threading
 from collections.abc import Callable
 from glob import has_magic
-from typing import Any, TypeVar
+from typing import Any
 
 import fsspec.transaction
 from fsspec.asyn import AsyncFileSystem, get_loop, sync
@@ -37,8 +35,6 @@ from .errors import IPFSError, IPFSMissingBlockError, IPFSValidationError
 
 #: Snapshots that one read tries while garbage collection removes replaced roots.
 READ_ATTEMPTS = 3
-
-T = TypeVar("T")
 
 
 class Transaction(fsspec.transaction.Transaction):
@@ -142,7 +138,7 @@ class WritableFileSystem(AsyncFileSystem):
         namespace = self._namespace()
         return self._snapshot(namespace, namespace.root())
 
-    def _read(self, path: str, work: Callable[[Tree], T]) -> T:
+    def _read[T](self, path: str, work: Callable[[Tree], T]) -> T:
         """Runs a read that can be repeated."""
         if not is_mutable(path):
             return work(self._tree)
@@ -157,7 +153,7 @@ class WritableFileSystem(AsyncFileSystem):
                     raise
         return work(self._snapshot(namespace, root))
 
-    async def _run(self, work: Callable[[], T]) -> T:
+    async def _run[T](self, work: Callable[[], T]) -> T:
         """Runs blocking work in a thread. The client releases the interpreter's lock while it waits."""
         return await asyncio.get_running_loop().run_in_executor(None, work)
 

@@ -12,7 +12,7 @@ from harness.kits import isolated
 from ipfs_kit import daemon
 
 
-@pytest.fixture(params=["fork", "spawn"])
+@pytest.fixture(params=["fork", "forkserver", "spawn"])
 def start_method(request: pytest.FixtureRequest) -> str:
     # In a build of the workspace, actix enables tokio's parking_lot feature, whose table of waiting threads can be
     # corrupt after a fork. The wheel is built without it, and `python/test.sh` runs these cases on the wheel.

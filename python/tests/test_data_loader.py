@@ -1,7 +1,5 @@
 """Formats, order, resuming and failures of the data loader. tests/peers/python_loader.sh adds PyTorch and a cluster."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """The registry of data sets and models, on a standalone node and in a cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Attaching to a node over HTTPS with a private CA, by URL or through a saved context."""
 
-from __future__ import annotations
-
 import multiprocessing
 import pickle
 from collections.abc import Iterator

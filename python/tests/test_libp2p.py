@@ -1,7 +1,5 @@
 """``enable_libp2p``, ``libp2p_serve``, and the methods that use the IPFS network, between nodes on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import queue
 from collections.abc import Iterator

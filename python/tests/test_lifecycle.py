@@ -87,7 +87,7 @@ def _cat(kit_and_cid: tuple[ipfs_kit, str]) -> bytes:
     return kit.ipfs_cat(cid)["data"]
 
 
-@pytest.mark.parametrize("way", ["fork", "spawn"])
+@pytest.mark.parametrize("way", ["fork", "forkserver", "spawn"])
 def test_children_use_the_same_node_and_do_not_end_it(home: Path, way: str) -> None:
     kit = ipfs_kit(role="master")
     cid = kit.ipfs_add_bytes(b"shared", replicas_min=1, replicas_max=1)["cid"]

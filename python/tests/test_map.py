@@ -1,7 +1,5 @@
 """`map` on a master and two workers, whose interpreter has no packages."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import os

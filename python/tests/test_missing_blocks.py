@@ -1,7 +1,5 @@
 """Content that cannot be read never looks like content that does not exist."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import os

@@ -1,7 +1,5 @@
 """The modules of ipfs_kit_py on a cluster of a master and a worker. tests/peers/python_modules.sh adds other peers."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Open files: their read-ahead, and the memory that they share with a local node."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

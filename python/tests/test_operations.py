@@ -1,7 +1,5 @@
 """A kit's generated methods, the CLI's flags as arguments, and attaching to a node by address."""
 
-from __future__ import annotations
-
 import datetime
 import difflib
 import inspect

@@ -1,7 +1,5 @@
 """The three packages are released together, and require each other's exact version."""
 
-from __future__ import annotations
-
 from importlib import metadata
 
 import pytest

@@ -3,8 +3,6 @@
 The generated methods for operations (``kit.pin_status``) are not listed; they belong to the node's API.
 """
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import importlib

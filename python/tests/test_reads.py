@@ -1,7 +1,5 @@
 """Ranges, file objects and paths that are not files, as fsspec's callers pass them."""
 
-from __future__ import annotations
-
 import io
 import itertools
 from pathlib import Path

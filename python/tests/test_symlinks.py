@@ -1,7 +1,5 @@
 """The file system follows links that stay inside their tree, and names the others in an error."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The mutable namespace through fsspec. fsspec's own suites are in tests/peers/python_fsspec.sh."""
 
-from __future__ import annotations
-
 import contextlib
 import multiprocessing
 import os

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlencode
 
 from compare_formats import read_car
@@ -16,7 +16,6 @@ from dags import Dag, Tree, binary
 
 APIS = ("native", "kubo", "cluster", "pinning")
 Query = dict[str, Any]
-Result = TypeVar("Result")
 
 
 class Failed(Exception):
@@ -126,7 +125,7 @@ def require(condition: object, complaint: str) -> None:
         raise Failed(complaint)
 
 
-def retry(attempt: Callable[[], Result], seconds: float) -> Result:
+def retry[Result](attempt: Callable[[], Result], seconds: float) -> Result:
     """Repeats `attempt` until it does not fail. The last attempt begins after the deadline, however slow the others."""
     deadline, pause = time.monotonic() + seconds, 0.05
     while time.monotonic() < deadline:

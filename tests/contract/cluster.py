@@ -8,19 +8,18 @@ from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import Any, TypeVar
+from typing import Any
 
 from encryption import KEYS
 from harness import nodes
 from mocks import Bucket, Origin
 
-from client import Client, Failed, Refused, Result, require, retry
+from client import Client, Failed, Refused, require, retry
 from model import OPERATOR, now
 
 USERS = ("alice", "bob")
 REMOTES = ("r1", "r2")
 DISK_BYTES = 64 << 30
-Item = TypeVar("Item")
 
 
 @dataclass(frozen=True)
@@ -32,7 +31,7 @@ class Setup:
     is_encrypted: bool = False
 
 
-def concurrently(function: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
+def concurrently[Item, Result](function: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
     with ThreadPoolExecutor(32) as threads:
         return list(threads.map(function, items))
 
@@ -40,7 +39,7 @@ def concurrently(function: Callable[[Item], Result], items: Iterable[Item]) -> l
 class Node(nodes.Node):
     timeout_seconds = None
 
-    def __init__(self, cluster: "Cluster", name: str, *init: str) -> None:
+    def __init__(self, cluster: Cluster, name: str, *init: str) -> None:
         self.cluster, self.name, self.port = cluster, name, next(cluster.ports)
         self.disk = cluster.directory / name
         super().__init__([str(cluster.program), "--folder", str(self.disk / "data")], self.disk)
@@ -147,7 +146,7 @@ class Cluster(ExitStack):
     def member(self, number: int) -> Node:
         return self.members[number % len(self.members)]
 
-    def retry(self, attempt: Callable[[], Result]) -> Result:
+    def retry[Result](self, attempt: Callable[[], Result]) -> Result:
         return retry(attempt, self.patience_seconds)
 
     def call(self, operation: str, /, **request: Any) -> Any:

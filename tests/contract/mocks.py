@@ -17,7 +17,7 @@ Reply = tuple[int, dict[str, str], bytes]
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "Server"
+    server: Server
 
     def serve(self) -> None:
         url, length = urlsplit(self.path), int(self.headers.get("Content-Length", 0))

@@ -3,7 +3,7 @@
 #
 # Usage: tests/contract/run.sh --program FILE [--seeds A..B] [--minutes N] [--replay FILE] [--patience S] [--verbose]
 #
-# Ends with "N passed, M failed". Exits 77 if Python 3.10 is missing, or the kernel does not allow user namespaces.
+# Ends with "N passed, M failed". Exits 77 if Python 3.15 is missing, or the kernel does not allow user namespaces.
 source "$(dirname "$0")/../harness/lib.sh"
 
 # The test has its own loopback interface, and mounts a file system for each node.

@@ -1,7 +1,5 @@
 """For tests in which the Python package starts the nodes: an isolated home directory, and a cluster in it."""
 
-from __future__ import annotations
-
 import os
 import signal
 import tempfile

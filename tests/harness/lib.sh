@@ -12,6 +12,8 @@ set -euo pipefail
 repository=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 peers_cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
 [[ $peers_cache == /* ]] || peers_cache=$PWD/$peers_cache
+# The oldest supported Python, and the Node.js that is installed if the one on the PATH has an older major version.
+python_version=3.15 nodejs_version=26.10.0
 # How `run_python` starts a script: the interpreter, a command in front of it, and the paths of the peers.
 python=python3 isolation=() peer_options=()
 
@@ -38,10 +40,9 @@ option_value() { # OPTION ARGUMENT...: prints the last value, or nothing
 
 need_command() { command -v "$1" >/dev/null || skip "$1 is not installed"; }
 
-need_python() {
-  "$python" -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-    skip "Python 3.10 or newer is not installed"
-}
+is_supported_python() { "$1" -c "import sys; sys.exit(sys.version_info < (${python_version/./, }))" 2>/dev/null; }
+
+need_python() { is_supported_python "$python" || skip "Python $python_version or newer is not installed"; }
 
 need_peer() { # OPTION NAME: installs the peer, and passes its path to the cases in this option
   local path
@@ -49,9 +50,9 @@ need_peer() { # OPTION NAME: installs the peer, and passes its path to the cases
   peer_options+=("$1" "$path")
 }
 
-need_nodejs() { # MAJOR_VERSION: installs Node.js unless the one on the PATH is new enough
+need_nodejs() {
   local path
-  if node -e "process.exit(parseInt(process.versions.node) >= $1 ? 0 : 1)" 2>/dev/null; then return; fi
+  if node -e "process.exit(parseInt(process.versions.node) >= ${nodejs_version%%.*} ? 0 : 1)" 2>/dev/null; then return; fi
   path=$("$repository/tests/peers/install.sh" nodejs) || exit
   PATH=${path%/node}:$PATH
 }
@@ -131,9 +132,9 @@ from_conda_forge() { # DIRECTORY PACKAGE...
 
 new_venv() { # DIRECTORY [PIP_ARGUMENT...]
   local name pip=("$1/bin/python" -m pip --quiet --disable-pip-version-check)
-  for name in python3 python3.{14..10} ''; do
-    [ -n "$name" ] || skip "Python 3.10 or newer with venv is not installed"
-    if "$name" -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; then break; fi
+  for name in python3 "python$python_version" ''; do
+    [ -n "$name" ] || skip "Python $python_version or newer with venv is not installed"
+    if is_supported_python "$name" && "$name" -c 'import ensurepip, venv' 2>/dev/null; then break; fi
   done
   "$name" -m venv "$1" || exit
   # Probed separately, so that a package that cannot be installed is a failure and not a skip.
@@ -144,8 +145,8 @@ new_venv() { # DIRECTORY [PIP_ARGUMENT...]
 
 need_venv() { # DIRECTORY PIP_ARGUMENT...: sets `python` to the interpreter of this cached environment
   python=$1/bin/python
-  # An upgrade of the system's Python breaks the environment.
-  "$python" -c '' 2>/dev/null || rm -f "$1/installed"
+  # A cached environment may have an older Python, or one that has since been removed.
+  is_supported_python "$python" || rm -f "$1/installed"
   install_once "$1" new_venv "${@:2}"
 }
 

@@ -1,8 +1,6 @@
 """The node launcher: `Node` runs any daemon, `IpfsKit` and `Kubo` run those two, and `OwnPeer` and `KuboPeer` make them
 IPFS peers with the same methods. All listen on loopback only, and have no bootstrap peers."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import json
@@ -16,10 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import reduce
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
+from typing import Any, Self
 
 GATEWAY_DOMAINS = ("example.com", "localhost")
 LISTEN = ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"]
@@ -27,14 +22,14 @@ TIMEOUT_SECONDS = 60
 # Below the ephemeral range, where any outgoing connection could take a port before its node listens on it.
 PORTS = itertools.cycle(random.sample(range(24_000, 32_000), 8_000))
 
-Result = TypeVar("Result")
-
 
 class SetupError(Exception):
     """A command failed, or a node did not reach a state in time."""
 
 
-def wait_for(what: str, probe: Callable[[], Result], seconds: float = TIMEOUT_SECONDS, pause: float = 0.05) -> Result:
+def wait_for[Result](
+    what: str, probe: Callable[[], Result], seconds: float = TIMEOUT_SECONDS, pause: float = 0.05
+) -> Result:
     """Returns the first true result of `probe`."""
     deadline = time.monotonic() + seconds
     while not (result := probe()):
@@ -140,7 +135,9 @@ class Node:
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
 
-    def start(self, arguments: list[str], environment: dict[str, str], is_ready: Callable[[], Result]) -> Result:
+    def start[Result](
+        self, arguments: list[str], environment: dict[str, str], is_ready: Callable[[], Result]
+    ) -> Result:
         """Starts the daemon, and returns the first true result of `is_ready`."""
 
         def probe() -> Result:

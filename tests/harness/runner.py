@@ -1,7 +1,5 @@
 """The command line of a script of cases, and the `Network` that each case gets."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re
@@ -13,7 +11,7 @@ import traceback
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from harness.nodes import IpfsKit, KuboPeer, OwnPeer, listen_options
 from harness.skips import SKIPPED, report_skip
@@ -21,7 +19,6 @@ from harness.skips import SKIPPED, report_skip
 # The last fields of a HAMT shard's block: the hash function murmur3, and a fanout of 256.
 HAMT_SUFFIX = b"\x28\x22\x30\x80\x02"
 
-Result = TypeVar("Result")
 Case = Callable[["Network"], None]
 
 
@@ -35,7 +32,7 @@ class Network(ExitStack):
         self.built: dict[object, Any] = {}
         self.work = Path(self.enter_context(tempfile.TemporaryDirectory()))
 
-    def shared(self, build: Callable[[Network], Result]) -> Result:
+    def shared[Result](self, build: Callable[[Network], Result]) -> Result:
         """Returns the result of `build(network)`, whose nodes run until the round ends. It is called once a round."""
         if build not in self.outer.built:
             self.outer.built[build] = build(self.outer)
@@ -44,7 +41,7 @@ class Network(ExitStack):
     def path(self) -> Path:
         return Path(tempfile.mkdtemp(dir=self.work)) / "item"
 
-    def keep(self, node: Result) -> Result:
+    def keep[Result](self, node: Result) -> Result:
         self.nodes.append(node)
         self.callback(self.nodes[-1].stop)
         return node

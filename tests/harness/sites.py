@@ -4,8 +4,6 @@ A process forwards the packets between TUN devices, because many kernels lack ne
 1, and must be one that the test has made.
 """
 
-from __future__ import annotations
-
 import fcntl
 import heapq
 import itertools
@@ -18,15 +16,12 @@ import subprocess
 import time
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeVar
 
 from harness.nodes import IpfsKit, Node, free_port, wait_for
 from harness.runner import Network
 
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 SUBNET = bytes([10, 77, 0])
-
-AnyNode = TypeVar("AnyNode", bound=Node)
 
 
 @dataclass(frozen=True)
@@ -97,7 +92,7 @@ class Sites:
     def prefix(self, site: int) -> list[str]:
         return [] if site == 1 else ["nsenter", "--target", str(self.pids[site]), "--net"]
 
-    def place(self, site: int, node: AnyNode) -> AnyNode:
+    def place[AnyNode: Node](self, site: int, node: AnyNode) -> AnyNode:
         """Makes the daemon and the commands of a node run at a site."""
         node.command = [*self.prefix(site), *node.command]
         return self.network.keep(node)

@@ -21,7 +21,8 @@ source "$(dirname "$0")/../harness/lib.sh"
 
 ipfsspec_version=0.6.0
 # conda-forge's httpfs extension is unsigned, so DuckDB refuses it. PyPI has a copy with DuckDB's signature.
-duckdb_version=1.5.5
+# The two must have the same version.
+duckdb_version=2.0.0
 known=(browser ipfsspec duckdb tls dns)
 
 program='' screenshots='' clients=()

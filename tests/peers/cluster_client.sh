@@ -5,6 +5,6 @@
 # Usage: tests/peers/cluster_client.sh --program FILE [--rounds N] [--only PATTERN]
 source "$(dirname "$0")/../harness/lib.sh"
 
-need_nodejs 20
+need_nodejs
 need_peer --client @nftstorage/ipfs-cluster
 run_cases "$@"

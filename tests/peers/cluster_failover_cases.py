@@ -48,7 +48,7 @@ class Load:
             return False
         try:
             status, values = rest.send("POST", f"/pins/{inline_cid(name)}", {"name": name, "meta-n": name})
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         if status == 200 and values:
             self.acknowledged.append(name)

@@ -81,7 +81,7 @@ def options_of(pins):
 
     def kept(pin):
         fields = ["name", "mode", "replication_factor_min", "replication_factor_max", "metadata", "origins"]
-        expiry = datetime.fromisoformat(pin["expire_at"].replace("Z", "+00:00"))
+        expiry = datetime.fromisoformat(pin["expire_at"])
         return [pin[field] or None for field in fields], expiry
 
     return {pin["cid"]: kept(pin) for pin in pins}

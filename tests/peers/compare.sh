@@ -8,7 +8,7 @@
 #   --only PATTERN       send only the requests whose name matches this regular expression
 #   --verbose            also list the requests that pass
 #
-# Ends with "N passed, M failed". Exits 77 if Python 3.10 is missing or Kubo can't be installed
+# Ends with "N passed, M failed". Exits 77 if Python 3.15 is missing or Kubo can't be installed
 # (tests/peers/install.sh). The public fixtures are read from $IPFS_KIT_FIXTURES, by default ../shared/fixtures.
 # Without them the generated content is still compared, and the exit status is 77 unless a request fails.
 source "$(dirname "$0")/../harness/lib.sh"

@@ -47,28 +47,18 @@ class Request:
         return replace(self, headers=self.headers | {name: value})
 
 
-def open_tunnel(connection):
-    # Before Python 3.12, set_tunnel speaks HTTP/1.0, after which Kubo closes the connection.
-    authority = f"{connection.host}:{connection.port}"
-    connection.send(f"CONNECT {authority} HTTP/1.1\r\nHost: {authority}\r\n\r\n".encode())
-    with http.client.HTTPResponse(connection.sock, method="CONNECT") as response:
-        response.begin()
-        if response.status != 200:
-            raise http.client.HTTPException(f"CONNECT was answered with {response.status}")
-
-
 def send(port, request):
     """Returns the response, and its body or None if the transfer was aborted."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
     try:
         if request.tunnel:
-            open_tunnel(connection)
+            connection.set_tunnel("127.0.0.1", port)
         # The same Host for both nodes, so that redirects don't differ by port.
         connection.request(request.method, request.target, headers={"Host": "127.0.0.1"} | request.headers)
         response = connection.getresponse()
         try:
             return response, response.read()
-        except (http.client.IncompleteRead, ConnectionResetError):
+        except http.client.IncompleteRead, ConnectionResetError:
             return response, None
     finally:
         connection.close()

@@ -28,7 +28,7 @@ isolation=(unshare --net --mount)
   skip "needs bridges and veth pairs"
 need_peer --helm kubernetes-helm
 need_peer --compose docker-compose
-need_venv "$peers_cache/pyyaml-6.0.2" pyyaml==6.0.2
+need_venv "$peers_cache/pyyaml-6.0.5" pyyaml==6.0.5
 install_once "$peers_cache/buildah" unpack_buildah
 # Outside the namespace, because cargo may download crates.
 "$repository/packaging/notices.sh" "$peers_cache/notices"

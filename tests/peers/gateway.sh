@@ -7,7 +7,8 @@
 #   --large MIB      the size of the file that two pins share; at least 16, which is the default
 #   DIRECTORY        the tree to read and pin; by default, 3 MiB of random files
 #
-# Ends with "N passed, M failed". Exits 77 if Python 3 is missing or Kubo can't be installed (tests/peers/install.sh).
+# Ends with "N passed, M failed". Exits 77 if Python 3.15 is missing or Kubo can't be installed
+# (tests/peers/install.sh).
 source "$(dirname "$0")/../harness/lib.sh"
 here=$repository/tests/peers
 

@@ -4,6 +4,6 @@
 # Usage: tests/peers/helia.sh --program FILE [--rounds N] [--only PATTERN]
 source "$(dirname "$0")/../harness/lib.sh"
 
-need_nodejs 22
+need_nodejs
 need_peer --modules helia
 run_cases "$@"

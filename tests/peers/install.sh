@@ -4,29 +4,29 @@
 # Usage: tests/peers/install.sh NAME
 #
 # Peers are installed from conda-forge with micromamba, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. Without
-# micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go. Packages come from npm or
+# micromamba, Kubo is built with Go 1.27 or newer. ipfs-cluster is always built with Go. Packages come from npm or
 # PyPI. If the peer can't be installed, the script says why and exits 77.
 source "$(dirname "$0")/../harness/lib.sh"
 
 # The package, its exact version, and its binary or module.
-peers='
+peers="
 @ipfs-shipyard/pinning-service-compliance 1.8.1 package.json
 kubo 0.40.1 ipfs
 ipfs-cluster-ctl 1.1.6 ipfs-cluster-ctl
 ipfs-cluster-service 1.1.6 ipfs-cluster-service
 @nftstorage/ipfs-cluster 5.0.1 src/index.js
-axe-core 4.14.1 axe.min.js
+axe-core 4.14.2 axe.min.js
 garage 2.2.0 garage
 seaweedfs 4.18 weed
 rclone 1.73.3 rclone
-nodejs 22.22.3 node
+nodejs $nodejs_version node
 kubernetes-helm 4.2.0 helm
 kubernetes-server 1.34.3 kube-apiserver
 etcd 3.4.16 etcd
 docker-compose 5.5.1 docker-compose
 ipfshttpclient 0.8.0a2 __init__.py
 aioipfs 0.7.1 __init__.py
-'
+"
 kubo_module_version=v0.42.0
 
 # For these sets of npm packages, the script prints their node_modules directory.
@@ -39,13 +39,13 @@ helia_packages=(
   @helia/unixfs@8.0.7
   @ipld/dag-pb@4.2.0
   @libp2p/identify@4.1.19
-  @libp2p/kad-dht@16.4.5
+  @libp2p/kad-dht@16.4.9
   @libp2p/noise@17.0.3
-  @libp2p/ping@3.1.13
-  @libp2p/tcp@11.0.30
+  @libp2p/ping@3.1.21
+  @libp2p/tcp@11.0.32
   @libp2p/yamux@8.0.3
   @multiformats/multiaddr@13.0.3
-  libp2p@3.5.2
+  libp2p@3.6.2
   multiformats@14.0.8
 )
 storacha_packages=(
@@ -64,7 +64,7 @@ storacha_packages=(
 )
 kubo_rpc_client_packages=(kubo-rpc-client@7.1.0)
 # Fixes the versions of indirect dependencies. A lock file would also name the registry that it was made with.
-published_before=2026-12-26
+published_before=2027-01-07
 
 go_build() ( # DIRECTORY MODULE VERSION
   # These modules have replacements, which `go install` of a version refuses; a module around them does not.
@@ -81,7 +81,7 @@ kubo_from_source() { # DIRECTORY
 }
 
 cluster_from_source() { # DIRECTORY
-  go_build "$1" github.com/ipfs-cluster/ipfs-cluster "v$version" || skip "$name needs Go 1.26 or newer to build"
+  go_build "$1" github.com/ipfs-cluster/ipfs-cluster "v$version" || skip "$name needs Go 1.27 or newer to build"
 }
 
 from_npm() { # DIRECTORY PACKAGE...
@@ -127,7 +127,9 @@ if [[ $binary == *.js || $binary == *.json ]]; then
   provide "$prebuilt" from_npm "$name@$version"
 elif [[ $binary == *.py ]]; then
   file=$name/$binary
-  provide "$prebuilt" from_pypi
+  need_python
+  # Dependencies have native modules, which only the Python that installed them can import.
+  provide "$prebuilt-$(python3 -c 'import sys; print(sys.implementation.cache_tag)')" from_pypi
 elif [[ $name == ipfs-cluster-* ]]; then
   provide "$prebuilt" cluster_from_source
 elif is_installed "$prebuilt" || command -v micromamba >/dev/null; then

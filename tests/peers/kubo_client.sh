@@ -6,7 +6,7 @@
 # Usage: tests/peers/kubo_client.sh --program FILE [--rounds N] [--only PATTERN]
 source "$(dirname "$0")/../harness/lib.sh"
 
-need_nodejs 22
+need_nodejs
 need_peer --kubo kubo
 need_peer --modules kubo-rpc-client
 module=$("$repository/tests/peers/install.sh" ipfshttpclient)

@@ -7,7 +7,7 @@
 source "$(dirname "$0")/../harness/lib.sh"
 
 need_network_namespace
-need_nodejs 22
+need_nodejs
 need_peer --kubo kubo
 need_peer --kubo-rpc-client kubo-rpc-client
 need_peer --ipfshttpclient ipfshttpclient

@@ -121,7 +121,7 @@ def field_types(result, names):
         value = json.loads(result.stdout)
         # Go writes a whole float without a fraction.
         return {name: type(value[name]).__name__.replace("float", "int") for name in names}
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
 
 

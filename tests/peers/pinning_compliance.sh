@@ -9,6 +9,6 @@ source "$(dirname "$0")/../harness/lib.sh"
 
 specification=${IPFS_KIT_FIXTURES:-$repository/../shared/fixtures}/ipfs-pinning-service.yaml
 [ -f "$specification" ] || skip "needs the public fixtures in IPFS_KIT_FIXTURES"
-need_nodejs 20
+need_nodejs
 manifest=$("$repository/tests/peers/install.sh" @ipfs-shipyard/pinning-service-compliance)
 run_cases --package "$(dirname "$manifest")" --specification "$specification" "$@"

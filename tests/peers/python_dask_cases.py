@@ -1,7 +1,5 @@
 """Dask with worker processes over a three-node cluster. Run by python_dask.sh, in this order."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

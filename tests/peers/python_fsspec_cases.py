@@ -1,7 +1,5 @@
 """fsspec's abstract test suites on ``files/``, on a standalone node and in a cluster. Run by python_fsspec.sh."""
 
-from __future__ import annotations
-
 import posixpath
 import uuid
 from collections.abc import Callable, Iterator

@@ -7,14 +7,14 @@
 #   --program FILE       the ipfs-kit binary to test; must come first
 #
 # IPFS_KIT_NATIVE may name a prebuilt native module, from `cargo build --package ipfs-kit-python`.
-# PyTorch comes from conda-forge, whose build needs no CUDA libraries, and is cached in ~/.cache/ipfs-kit-peers.
+# PyTorch comes from PyPI with several gigabytes of CUDA libraries, and is cached in ~/.cache/ipfs-kit-peers.
 source "$(dirname "$0")/../../python/env.sh"
 
 [ "${1:-}" = --program ] && [ -n "${2:-}" ] || usage
-# Rename the directory when a version changes, so that it is installed again.
-torch=$peers_cache/pytorch-trainers
-install_once "$torch" from_conda_forge \
-  pytorch-cpu==2.13.0 torchdata==0.11.0 numpy==2.5.4 accelerate==1.13.0 pytorch-lightning==2.6.6
+packages=(torch==2.16.0 torchdata==0.11.0 numpy==2.6.0 accelerate==1.16.0 pytorch-lightning==2.6.6)
+# Because of its size, all clones share this environment.
+torch=$peers_cache/pytorch-$(cksum <<<"${packages[*]}" | cut -d ' ' -f 1)
+need_venv "$torch" --no-cache-dir "${packages[@]}"
 
 # The native module is built on its own, as for a wheel. In a build of the workspace, actix enables tokio's parking_lot
 # feature, whose global table of threads is corrupt after a fork and crashes PyTorch's workers.
@@ -23,7 +23,6 @@ if [ -z "${IPFS_KIT_NATIVE:-}" ]; then
   IPFS_KIT_NATIVE=${CARGO_TARGET_DIR:-$repository/target}/debug/libipfs_kit_native.so
 fi
 python_env "$2"
-# Our packages use Python's stable ABI, so PyTorch's interpreter can import them whatever its version is.
 PYTHONPATH=$("$python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')
 python=$torch/bin/python
 run_cases "$@"

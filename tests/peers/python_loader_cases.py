@@ -66,10 +66,11 @@ def flat(batches):
 def one_order_for_all_ranks_and_workers(network):
     expected = list(small_loader(network).order())
     assert sorted(expected) == list(range(203)) != expected
-    for world_size, workers in itertools.product((1, 2, 4), range(4)):
+    for world_size, workers, method in itertools.product((1, 2, 4), range(4), ("fork", "forkserver")):
+        options = {"batch_size": None, "num_workers": workers, "multiprocessing_context": method if workers else None}
         loaders = [small_loader(network, rank=rank, world_size=world_size) for rank in range(world_size)]
-        ranks = [flat(torch.utils.data.DataLoader(one, batch_size=None, num_workers=workers)) for one in loaders]
-        assert ranks == [expected[rank::world_size] for rank in range(world_size)], (world_size, workers)
+        ranks = [flat(torch.utils.data.DataLoader(one, **options)) for one in loaders]
+        assert ranks == [expected[rank::world_size] for rank in range(world_size)], (world_size, workers, method)
 
 
 def resumes_at_20_points(network):

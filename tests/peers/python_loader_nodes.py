@@ -15,7 +15,7 @@ from ipfs_kit import ipfs_kit
 class Member(IpfsKit):
     """A node of the cluster that is not an IPFS peer."""
 
-    def up(self) -> "Member":
+    def up(self) -> Member:
         super().up()
         wait_for("the node has the cluster's state", lambda: self.json("status")["view"])
         return self

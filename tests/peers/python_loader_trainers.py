@@ -16,7 +16,7 @@ def with_accelerate(dataset):
     from accelerate import Accelerator
 
     accelerator, runs = Accelerator(cpu=True), {}
-    for dispatches, start in ((True, None), (False, None), (True, "fork"), (True, "spawn")):
+    for dispatches, start in ((True, None), (False, None), (True, "fork"), (True, "forkserver"), (True, "spawn")):
         accelerator.dataloader_config.dispatch_batches = dispatches
         workers = {"num_workers": 1, "multiprocessing_context": start} if start else {}
         batches = accelerator.prepare(torch.utils.data.DataLoader(DataLoader(dataset), 4, **workers))

@@ -9,7 +9,7 @@ program=$(option_value --program "$@")
 [ -n "$program" ] || usage
 need_peer --kubo kubo
 need_peer --garage garage
-need_nodejs 20
+need_nodejs
 need_peer --modules storacha
 python_env "$program"
 run_cases "$@"

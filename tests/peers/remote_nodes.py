@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from harness.nodes import TIMEOUT_SECONDS, IpfsKit, SetupError, http_request, listen_options, wait_for
 from harness.runner import Network, parser_of, passes
@@ -29,10 +29,8 @@ GRACE_SECONDS = 4
 RESIDUE_BYTES_MAX = 128 * KIB
 LOG_CHARACTERS_SHOWN = 8000
 
-Result = TypeVar("Result")
 
-
-def eventually(what: str, probe: Callable[[], Result], seconds: float = 2 * TIMEOUT_SECONDS) -> Result:
+def eventually[Result](what: str, probe: Callable[[], Result], seconds: float = 2 * TIMEOUT_SECONDS) -> Result:
     """Returns the first true result of `probe`. It polls slowly, because most probes start a process."""
     return wait_for(what, probe, seconds, pause=0.2)
 

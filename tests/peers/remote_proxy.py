@@ -109,7 +109,7 @@ class Handler(BaseHTTPRequestHandler):
 class Listener(ThreadingHTTPServer):
     request_queue_size = 128
 
-    def __init__(self, proxy: "Proxy") -> None:
+    def __init__(self, proxy: Proxy) -> None:
         super().__init__(("127.0.0.1", proxy.port), Handler)
         self.proxy, self.connections = proxy, set()
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()

@@ -4,6 +4,6 @@
 # Usage: tests/peers/remote_storacha.sh --program FILE [--rounds N] [--only PATTERN]
 source "$(dirname "$0")/../harness/lib.sh"
 
-need_nodejs 20
+need_nodejs
 need_peer --modules storacha
 run_cases "$@"

@@ -1,16 +1,11 @@
 """What the classes of this package share: the kit behind them, and the two ways to declare a method."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping
-from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar
+from typing import Any, ClassVar, Concatenate, Self
 
 from ipfs_kit import IPFSConfigurationError, IPFSError, Result, daemon, ipfs_kit, names, settings
 from ipfs_kit._attached import Endpoint
-
-Parameters = ParamSpec("Parameters")
-Self = TypeVar("Self", bound="KitClient")
 
 
 class KitClient:
@@ -51,7 +46,7 @@ class KitClient:
             self._kit.close()
             self._kit = None
 
-    def __enter__(self: Self) -> Self:  # noqa: PYI019 - typing.Self needs Python 3.11
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -96,13 +91,13 @@ class KitClient:
         return ["--folder", str(folder), *arguments[:1], *flags, *arguments[1:]]
 
 
-def result(
-    method: Callable[Concatenate[Self, Parameters], Mapping[str, Any]],
-) -> Callable[Concatenate[Self, Parameters], Result]:
+def result[Client: KitClient, **Parameters](
+    method: Callable[Concatenate[Client, Parameters], Mapping[str, Any]],
+) -> Callable[Concatenate[Client, Parameters], Result]:
     """Makes a method return a result dictionary, also if the node fails."""
 
     @functools.wraps(method)
-    def run(self: Self, /, *args: Parameters.args, **arguments: Parameters.kwargs) -> Result:
+    def run(self: Client, /, *args: Parameters.args, **arguments: Parameters.kwargs) -> Result:
         outcome = Result.begun(method.__name__, None)
         try:
             return outcome.succeeded(dict(method(self, *args, **arguments)))

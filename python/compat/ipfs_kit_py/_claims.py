@@ -1,7 +1,5 @@
 """Changes the metadata of a pin and keeps its other options, which ``pin.add`` alone would reset."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

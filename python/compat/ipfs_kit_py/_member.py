@@ -1,7 +1,5 @@
 """The life cycle that a master and a worker share."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ipfs_kit import IPFSConnectionError, names

@@ -3,8 +3,6 @@
 The operation ``pubsub.sub`` returns a single message, so calling it in a loop would lose those in between.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import logging

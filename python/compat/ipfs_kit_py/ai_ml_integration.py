@@ -3,8 +3,6 @@
 They are built on :mod:`ipfs_kit.data`.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Iterator, Mapping

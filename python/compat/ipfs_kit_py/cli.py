@@ -1,7 +1,5 @@
 """``python -m ipfs_kit_py.cli`` is the ``ipfs-kit`` binary."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.ipfs import ipfs_py``"""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

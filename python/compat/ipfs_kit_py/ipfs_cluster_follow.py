@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.ipfs_cluster_follow import ipfs_cluster_follow``"""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from ipfs_kit import IPFSConfigurationError

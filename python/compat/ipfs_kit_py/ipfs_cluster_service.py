@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.ipfs_cluster_service import ipfs_cluster_service``"""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from ._base import result

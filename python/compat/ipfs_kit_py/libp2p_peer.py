@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.libp2p_peer import IPFSLibp2pPeer``"""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from typing import Any, ClassVar

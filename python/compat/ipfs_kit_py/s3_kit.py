@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.s3_kit import s3_kit``"""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.storacha_kit import storacha_kit``"""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

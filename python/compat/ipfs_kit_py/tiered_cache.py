@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.tiered_cache import TieredCacheManager``"""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

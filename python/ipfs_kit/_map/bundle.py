@@ -1,7 +1,5 @@
 """Packs a function, with the code that runs it, into a zip file from which a bare interpreter can import."""
 
-from __future__ import annotations
-
 import importlib.util
 import inspect
 import io

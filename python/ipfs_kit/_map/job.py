@@ -3,8 +3,6 @@
 This file is sent with every task, so it may import only the standard library and cloudpickle.
 """
 
-from __future__ import annotations
-
 import base64
 import collections
 import contextlib

@@ -1,7 +1,5 @@
 """A progress bar for terminals and notebooks. It is on by default, so it cannot depend on the optional tqdm."""
 
-from __future__ import annotations
-
 import sys
 
 WIDTH = 30

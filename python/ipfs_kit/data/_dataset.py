@@ -1,7 +1,5 @@
 """A data set as a sequence of samples."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The sample index: a data set's files, and where each sample is in them. It is stored, so its format has a version."""
 
-from __future__ import annotations
-
 import base64
 import fnmatch
 import functools

@@ -1,7 +1,5 @@
 """Epochs over a data set: the shares of ranks and workers, batches, saved state, and the link to PyTorch."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import itertools
@@ -233,7 +231,7 @@ class DataLoader:
 
         return itertools.starmap(share, self._windows(start))
 
-    def _batches(self, shares: Iterator[list[int]]) -> Generator[Any, None, None]:
+    def _batches(self, shares: Iterator[list[int]]) -> Generator[Any]:
         dataset = self.dataset
         # Half of the budget each, so that one plan loads while another is consumed.
         plans = (plan for share in shares if share for plan in dataset._planner.plans(share, self.prefetch_bytes // 2))

@@ -1,7 +1,5 @@
 """Checks local content for the registry, whose versions must stay usable after the original is deleted."""
 
-from __future__ import annotations
-
 import os
 import warnings
 from typing import Any

@@ -11,8 +11,6 @@ partitions, which it reads as long ranges that other ranks do not need.
 Random numbers come from SHAKE-128, because ``random`` and numpy do not promise the same shuffle in every version.
 """
 
-from __future__ import annotations
-
 import bisect
 import hashlib
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Parquet files, read one row group at a time. This is the only format that needs pyarrow."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator, Sequence
 from typing import Any

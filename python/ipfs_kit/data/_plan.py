@@ -1,7 +1,5 @@
 """Turns sample numbers into few reads, and runs those ahead of the consumer within a byte budget."""
 
-from __future__ import annotations
-
 import bisect
 import functools
 import itertools

@@ -1,14 +1,12 @@
 """Requests to the node on background threads, with retries and detection of stalls."""
 
-from __future__ import annotations
-
 import contextlib
 import queue
 import threading
 import time
 from collections.abc import Callable
 from concurrent import futures
-from typing import Any, TypeVar
+from typing import Any
 
 from .._nodes import Nodes
 from .._tree import Tree
@@ -20,8 +18,6 @@ REQUEST_BYTES_MAX = 8 << 20
 #: Seconds before each repetition of a request that failed with a transient error.
 RETRY_DELAYS = (0.1, 0.5, 2.0)
 THREADS = 8
-
-T = TypeVar("T")
 
 
 def malformed(what: str, problem: str) -> IPFSValidationError:
@@ -58,7 +54,7 @@ class Reader(contextlib.AbstractContextManager["Reader"]):
         for _thread in range(self._started):
             self._tasks.put(None)
 
-    def submit(self, work: Callable[[], T]) -> futures.Future[T]:
+    def submit[T](self, work: Callable[[], T]) -> futures.Future[T]:
         """Queues a task. Tasks start in the order of submission."""
         future: futures.Future[T] = futures.Future()
         self._tasks.put((future, work))
@@ -67,7 +63,7 @@ class Reader(contextlib.AbstractContextManager["Reader"]):
             threading.Thread(target=self._serve, name="ipfs-kit-data", daemon=True).start()
         return future
 
-    def wait(self, future: futures.Future[T]) -> T:
+    def wait[T](self, future: futures.Future[T]) -> T:
         """The task's result. Raises if no request of this pool completes within the timeout."""
         while not future.done():
             responses = self._responses
@@ -76,7 +72,7 @@ class Reader(contextlib.AbstractContextManager["Reader"]):
                 raise IPFSTimeoutError(message, "E_TIMEOUT", "check the node and its peers, or raise `timeout`", True)
         return future.result()
 
-    def run(self, work: Callable[[], T]) -> T:
+    def run[T](self, work: Callable[[], T]) -> T:
         """Runs one task under the timeout."""
         return self.wait(self.submit(work))
 
@@ -95,7 +91,7 @@ class Reader(contextlib.AbstractContextManager["Reader"]):
             raise malformed(path, f"expected {length} bytes at offset {offset}, but it has {len(data)}")
         return data
 
-    def _request(self, send: Callable[[], T]) -> T:
+    def _request[T](self, send: Callable[[], T]) -> T:
         delays = iter(RETRY_DELAYS)
         while not self._is_closed:
             try:

@@ -5,8 +5,6 @@ metadata, which puts it in the metadata index. The content is pinned and not lin
 every holder of those stores all of them.
 """
 
-from __future__ import annotations
-
 import builtins
 import contextlib
 import dataclasses

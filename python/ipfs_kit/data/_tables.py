@@ -1,7 +1,5 @@
 """Refuses tables whose log says which data files are current. Reading all files would return deleted and old rows."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from typing import NoReturn

@@ -3,8 +3,6 @@
 ``tarfile`` is not used, because it takes a damaged header for the end of the archive, and is slow per member.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any

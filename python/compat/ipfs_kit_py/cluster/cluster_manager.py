@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.cluster.cluster_manager import ClusterManager``"""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``from ipfs_kit_py.cluster.role_manager import NodeRole, RoleManager``"""
 
-from __future__ import annotations
-
 import enum
 from typing import Any
 
@@ -10,15 +8,12 @@ from .._base import KitClient, result
 __all__ = ["NodeRole", "RoleManager"]
 
 
-class NodeRole(str, enum.Enum):
+class NodeRole(enum.StrEnum):
     """The roles. Each is also its name as text, so it can be the setting ``role``."""
 
     MASTER = "master"
     WORKER = "worker"
     LEECHER = "leecher"
-
-    def __str__(self) -> str:
-        return self.value
 
 
 class RoleManager(KitClient):
