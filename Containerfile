@@ -1,7 +1,7 @@
 # The binary, its libraries and CA roots, without a shell. See docs/guides/containers.md.
 
 # `--build-context binary=DIR` replaces this stage with a directory that has ipfs-kit and THIRD-PARTY-NOTICES.
-FROM docker.io/library/rust:1.95-bookworm AS binary
+FROM docker.io/library/rust:1.100-bookworm AS binary
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \

@@ -12,7 +12,7 @@ use cid::multihash::Multihash;
 use clap::Args;
 use ipfs_kit_client::{folder, wire};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 
 use crate::http::Client;

@@ -8,7 +8,7 @@ use ipfs_kit_client::Client;
 use ipfs_kit_core::cache::figures::CacheFigures;
 use ipfs_kit_core::ops::{ByteRange, CacheStats, Nothing};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};

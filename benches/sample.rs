@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 const PIECE_BYTES: usize = 1 << 20;
 /// Files in one folder.

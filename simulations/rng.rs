@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng as _, SeedableRng};
 
 /// A generator for one purpose of one run.
 #[derive(Clone, Debug)]

@@ -324,7 +324,7 @@ impl Node {
             self.gate.rejected.fetch_add(1, Ordering::SeqCst);
             return Err(Refusal::Full { capacity });
         }
-        let taken = self.gate.depth.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |depth| {
+        let taken = self.gate.depth.try_update(Ordering::SeqCst, Ordering::SeqCst, |depth| {
             (depth < capacity).then_some(depth + 1)
         });
         match taken {

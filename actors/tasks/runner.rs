@@ -301,7 +301,7 @@ impl Handler<ServeLog> for RunnerActor {
                 () = tokio::time::sleep(LOG_WITHIN) => {}
             }
             let part = job.log(offset, limits::TASK_LOG_PART_BYTES_MAX);
-            Response::JobLog(Some(part).filter(|_| job.may_run()))
+            Response::JobLog(job.may_run().then_some(part))
         })
     }
 }

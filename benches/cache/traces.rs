@@ -1,7 +1,7 @@
 //! Orders in which blocks are read, by their numbers.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// Blocks that the caches under test hold.
 pub const CAPACITY: u64 = 2_000;

@@ -10,7 +10,7 @@ use cid::Cid;
 use cid::multihash::Multihash;
 use ipfs_kit_launcher::{cpu_seconds, peak_bytes};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -140,7 +140,7 @@ pub async fn convert(
     code: Option<&str>,
     replicas: u16,
 ) -> Result<(), String> {
-    let replicas = Some(replicas).filter(|_| code.is_none_or(|it| it == "spread"));
+    let replicas = code.is_none_or(|it| it == "spread").then_some(replicas);
     let request = PinSetRequest {
         cid: cid.public(),
         name: None,

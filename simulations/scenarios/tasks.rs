@@ -48,7 +48,7 @@ impl TaskUser {
 
     /// Works until it is dropped.
     pub async fn live(mut self) {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             tokio::time::sleep(Duration::from_millis(self.rng.within(0..=PAUSE_MAX_MS))).await;
             match (self.rng.within(0..=9), self.rng.pick(&self.mine).copied()) {
                 (0, Some((id, at))) => drop(self.ask::<TaskCancel>(at, TaskRequest { id }).await),

@@ -76,6 +76,7 @@ fn builder() -> ClientBuilder {
     static CRYPTOGRAPHY: Once = Once::new();
     CRYPTOGRAPHY.call_once(|| {
         // Another part of the process may have chosen already, and then its choice counts.
+        #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
         let _ = rustls::crypto::ring::default_provider().install_default();
     });
     let agent = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));

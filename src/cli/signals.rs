@@ -92,7 +92,7 @@ impl StopSignals {
             // A command that is over needs no word.
             let is_over = tell.send((signal, hears)).is_err();
             if !is_over && tokio::time::timeout(HEARS_WITHIN, heard).await.is_err() {
-                finish(Err(signal.error().into()), format);
+                let _ = finish(Err(signal.error().into()), format);
                 std::process::exit(signal.exit_code().into());
             }
         });

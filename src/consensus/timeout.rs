@@ -6,7 +6,7 @@
 //! and not a stream, it does not matter whether a reset was noticed.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use crate::id::RaftId;
 

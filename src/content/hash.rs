@@ -4,7 +4,8 @@
 //! The set is what other implementations take from each other
 //! ([boxo's `verifcid`](https://github.com/ipfs/boxo/tree/main/verifcid)), as far as it has a use.
 
-use blake2::digest::{Update, VariableOutput};
+use blake2::digest::Output;
+use blake2::digest::block_api::{Buffer, VariableOutputCore};
 use sha1::Sha1;
 use sha2::{Digest, Sha512};
 use sha3::{Keccak224, Keccak256, Keccak384, Keccak512, Sha3_224, Sha3_256, Sha3_384, Sha3_512};
@@ -198,8 +199,8 @@ impl Hash {
             Self::Keccak384 => first(out, &Keccak384::digest(data)),
             Self::Keccak512 => first(out, &Keccak512::digest(data)),
             Self::Blake3 => blake3::Hasher::new().update(data).finalize_xof().fill(out),
-            Self::Blake2b(own) => first(out, &variable::<blake2::Blake2bVar>(own, data)),
-            Self::Blake2s(own) => first(out, &variable::<blake2::Blake2sVar>(own, data)),
+            Self::Blake2b(own) => first(out, &variable::<blake2::Blake2bVarCore>(own, data)),
+            Self::Blake2s(own) => first(out, &variable::<blake2::Blake2sVarCore>(own, data)),
         }
         Multihash::wrap(self.code(), out).expect("a digest is as long as multihashes may be")
     }
@@ -220,11 +221,12 @@ pub fn sha2_256(data: &[u8]) -> [u8; 32] {
 }
 
 /// The length is a parameter of these functions: a shorter digest is another one, not the first bytes.
-fn variable<H: VariableOutput + Update>(len_bytes: u8, data: &[u8]) -> Vec<u8> {
-    let mut digest = vec![0; usize::from(len_bytes)];
-    let mut hasher = H::new(digest.len()).expect("a code stands for a length that there is");
-    hasher.update(data);
-    hasher.finalize_variable(&mut digest).expect("the buffer is as long as was said");
+/// Only the first `len_bytes` of the result belong to the digest.
+fn variable<H: VariableOutputCore>(len_bytes: u8, data: &[u8]) -> Output<H> {
+    let mut hasher = H::new(len_bytes.into()).expect("a code stands for a length that there is");
+    let (mut buffer, mut digest) = (Buffer::<H>::default(), Output::<H>::default());
+    buffer.digest_blocks(data, |blocks| hasher.update_blocks(blocks));
+    hasher.finalize_variable_core(&mut buffer, &mut digest);
     digest
 }
 

@@ -69,7 +69,7 @@ pub(crate) async fn report_transfer(
     let remote = needed.saturating_sub(u16::from(is_holder));
     let size_bytes = pin.size_bytes.unwrap_or(0);
     if size_bytes < SIZE_BYTES_MIN || remote == 0 {
-        return std::future::pending().await;
+        std::future::pending().await
     }
     loop {
         tokio::time::sleep(EVERY).await;
@@ -81,7 +81,7 @@ pub(crate) async fn report_transfer(
         }
         let cids = estimate.sample.clone().unwrap_or_default();
         if cids.is_empty() {
-            return std::future::pending().await;
+            std::future::pending().await
         }
         let mut asked = Vec::new();
         for replica in &pin.replicas {

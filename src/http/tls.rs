@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use rustls::ServerConfig;
-use rustls::crypto::ring::default_provider;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -58,8 +58,13 @@ fn load([certificate, key]: &[PathBuf; 2]) -> Result<Arc<CertifiedKey>, TlsError
     let secret = PrivateKeyDer::from_pem_slice(&read(key)?);
     let secret =
         secret.map_err(|_| failed(key, &"it has no unencrypted private key in PEM format"))?;
-    let certified = CertifiedKey::from_der(chain, secret, &default_provider());
+    let certified = CertifiedKey::from_der(chain, secret, &provider());
     Ok(Arc::new(certified.map_err(|error| failed(key, &error))?))
+}
+
+#[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
+fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 impl Tls {
@@ -70,7 +75,7 @@ impl Tls {
     pub fn new(certificate: &Path, key: &Path) -> Result<Self, TlsError> {
         let paths = [certificate.to_owned(), key.to_owned()];
         let files = Files { loaded: Mutex::new((written(&paths), load(&paths)?)), paths };
-        let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        let mut config = ServerConfig::builder_with_provider(Arc::new(provider()))
             .with_safe_default_protocol_versions()
             .map_err(|error| failed(certificate, &error))?
             .with_no_client_auth()

@@ -61,7 +61,7 @@ pub fn answer(blocks: &dyn Blocks, questions: &[Question]) -> Vec<Option<Descrip
         if answer_bytes > ANSWER_BYTES_MAX || blocks.is_late() && !answers.is_empty() {
             break;
         }
-        answers.push(Some(description).filter(|_| !reader.lacks.take() || blocks.is_partial()));
+        answers.push((!reader.lacks.take() || blocks.is_partial()).then_some(description));
         if reader.spent.get() > PASS_BYTES_MAX {
             break;
         }

@@ -1,5 +1,7 @@
 //! The protocols of the swarm, composed.
 
+#![expect(unreachable_code, reason = "the derive forwards events of type `Infallible`")]
+
 use std::num::NonZeroUsize;
 
 use libp2p::connection_limits::{self, ConnectionLimits};

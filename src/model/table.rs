@@ -53,8 +53,8 @@ impl SetHash {
         let mut hasher = blake3::Hasher::new();
         let digest = hasher.update(&[R::TABLE]).update(&row.encoded()).finalize();
         let mut words = [0u64; 4];
-        for (word, bytes) in words.iter_mut().zip(digest.as_bytes().chunks_exact(8)) {
-            *word = u64::from_le_bytes(bytes.try_into().expect("chunks of eight"));
+        for (word, bytes) in words.iter_mut().zip(digest.as_bytes().as_chunks().0) {
+            *word = u64::from_le_bytes(*bytes);
         }
         Self(words)
     }

@@ -1,5 +1,7 @@
 //! What the swarm does, composed: admission and limits for everyone, the rest for members.
 
+#![expect(unreachable_code, reason = "the derive forwards events of type `Infallible`")]
+
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;

@@ -58,6 +58,7 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub(crate) fn new(keypair: &Keypair) -> Result<Self, StartError> {
+        #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
         let provider = Arc::new(ring::default_provider());
         let private = [&PKCS8_PREFIX[..], &keypair.to_seed()].concat();
         let private = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(private));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ipfs_kit_content::cid::{Block, Cid, Multihash};
 use ipfs_kit_content::private::Audience;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use crate::{Code, Group, Output, Splitter};
 

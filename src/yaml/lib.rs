@@ -17,7 +17,13 @@ pub fn parse<T: DeserializeOwned>(
         flow_nesting_limit: depth_max,
         max_events: events_max,
     };
-    let options = serde_saphyr::options! { budget: budget, with_snippet: false };
+    let options = serde_saphyr::options! {
+        budget: budget,
+        with_snippet: false,
+        // Releases accept `retries: "2"` and tags on keys, so users' files may have them.
+        coerce_quoted_scalars: true,
+        reject_tagged_field_names: false,
+    };
     serde_saphyr::from_str_with_options(text, options)
 }
 

@@ -26,7 +26,7 @@ async fn a_context_fails_over_to_an_https_endpoint_with_a_private_ca() {
     let ca = pem("CERTIFICATE", made.cert.der());
     let (certificate, key) = (
         place.file("ca", &ca),
-        place.file("key", pem("PRIVATE KEY", &made.key_pair.serialize_der())),
+        place.file("key", pem("PRIVATE KEY", &made.signing_key.serialize_der())),
     );
     let tls = [
         ("IPFS_KIT_API_TLS_CERTIFICATE", text(&certificate)),

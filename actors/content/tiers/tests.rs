@@ -9,7 +9,7 @@ use ipfs_kit_core::cache::heat::HALF_LIFE_MS;
 use ipfs_kit_store::blocks::{BlockStoreOptions, VerifiedBlock};
 use ipfs_kit_store::disk::{Full, SimDisk};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::placing::{PlaceError, Placing};
 use super::*;

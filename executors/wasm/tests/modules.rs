@@ -186,7 +186,7 @@ fn folders_are_sorted_and_files_tell_nothing_of_the_worker() {
     });
     let log = cases[0].run().unwrap();
     assert_eq!(log, cases[1].run().unwrap());
-    let names: Vec<u8> = log[128..].chunks_exact(25).map(|entry| entry[24]).collect();
+    let names: Vec<u8> = log[128..].as_chunks::<25>().0.iter().map(|entry| entry[24]).collect();
     assert_eq!((&names[..], log.len()), (&b"bcde"[..], 238));
 }
 

@@ -48,7 +48,7 @@ fn ask_on(stage: &Stage, at: HostId, what: &'static str, known: &Cid, answers: &
     let first = 1_000 * (1 + at.0 * ASKED.len() + place) as u64;
     tokio::task::spawn_local(async move {
         let trace = cluster.borrow().world.trace.clone();
-        for number in first.. {
+        for number in first..u64::MAX {
             let begun_ms = trace.now_ms();
             let answer = match what {
                 "add" | "pin.rm" => {

@@ -109,7 +109,9 @@ async fn a_self_signed_certificate_is_accepted_if_it_is_trusted_valid_and_for_th
             ClientBuilder::no_proxy,
         )
         .unwrap();
-        let config = rustls::ServerConfig::builder().with_no_client_auth();
+        let provider = rustls::crypto::CryptoProvider::get_default().unwrap().clone();
+        let config = rustls::ServerConfig::builder_with_provider(provider);
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let config = config
             .with_single_cert(vec![own], keys[0].serialize_der().try_into().unwrap())
             .unwrap();

@@ -89,3 +89,6 @@ pub(super) fn of(args: TaskRunArgs) -> Result<TaskSpec, CliError> {
     set(&mut spec.results.chunker, args.chunker);
     Ok(spec)
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,6 @@
 //! The values of supervision: how a child ended, and the rules it lives under.
 
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use serde::{Deserialize, Serialize};
 
 /// Longest text kept of a cause; the rest is cut.
@@ -199,7 +199,7 @@ impl Default for BackOff {
 
 impl BackOff {
     /// The delay before the restart that follows `crash`, counted from one.
-    pub fn delay_ms(&self, crash: u32, rng: &mut impl RngCore) -> u64 {
+    pub fn delay_ms(&self, crash: u32, rng: &mut impl Rng) -> u64 {
         let doublings = crash.saturating_sub(1).min(63);
         let plain_ms = self.base_ms.saturating_mul(1 << doublings).min(self.cap_ms);
         let spread_ms = plain_ms / 100 * u64::from(self.jitter_percent.min(100))

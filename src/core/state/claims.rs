@@ -337,7 +337,7 @@ impl ClusterState {
         // The replicas of a direct pin are those of a split one.
         let fits = direct::is_direct(&before.spec.metadata) && self.has_layout_for(cid, &claims);
         if !layout::is_split(&spec.metadata)
-            && self.splits_at_once(Some((slot, &before)).filter(|_| !fits), &claims)
+            && self.splits_at_once((!fits).then_some((slot, &before)), &claims)
         {
             layout::set_split(&mut spec.metadata, true);
             if !fits {

@@ -5,7 +5,9 @@
 
 use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};
-use rcgen::{CertificateParams, CustomExtension, DnType, KeyPair, PKCS_ECDSA_P256_SHA256};
+use rcgen::{
+    CertificateParams, CustomExtension, DnType, KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData,
+};
 use rustls::pki_types::SignatureVerificationAlgorithm;
 use x509_parser::asn1_rs::Oid;
 use x509_parser::certificate::{X509Certificate, X509CertificateParser};
@@ -21,7 +23,7 @@ const CERTIFICATE_BYTES_MAX: usize = 64 << 10;
 /// A certificate for `identity` and its private key in PKCS #8. `None` if the system has no entropy.
 pub fn generate(identity: &Keypair) -> Option<(Vec<u8>, Vec<u8>)> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).ok()?;
-    let proof = identity.sign(&[SIGNATURE_PREFIX, &key.public_key_der()].concat()).ok()?;
+    let proof = identity.sign(&[SIGNATURE_PREFIX, &key.subject_public_key_info()].concat()).ok()?;
     let signed_key = yasna::encode_der(&(identity.public().encode_protobuf(), proof));
     let mut params = CertificateParams::default();
     params.serial_number = Some(1.into());

@@ -73,8 +73,11 @@ fn parts_grow_with_the_content_up_to_their_limit() {
         if let Output::Leaves(group) = output { Some(group.parts()[0].len_bytes()) } else { None }
     };
     let lens = Vec::from_iter(outputs.filter_map(len));
-    let averages =
-        lens.chunks_exact(256).map(|it| (it.iter().sum::<u64>() as f64 / 25_600.0).round());
+    let averages = lens
+        .as_chunks::<256>()
+        .0
+        .iter()
+        .map(|it| (it.iter().sum::<u64>() as f64 / 25_600.0).round());
     assert_eq!(Vec::from_iter(averages)[..4], [1.0, 2.0, 4.0, 4.0]);
 }
 

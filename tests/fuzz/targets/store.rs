@@ -33,7 +33,7 @@ fn port(disk: &SimDisk) -> Arc<dyn Disk> {
 /// where to cut it. What was valid stays valid nearly everywhere, so that damage lies deep.
 fn damage(disk: &SimDisk, input: &[u8]) {
     let files: Vec<String> = disk.dump().into_iter().map(|(path, _)| path).collect();
-    for step in input.chunks_exact(8) {
+    for step in input.as_chunks::<8>().0 {
         let Some(path) = files.get(usize::from(step[0]) % files.len().max(1)) else { return };
         let file = disk.open(path, Open::Write, Io::Buffered).expect("it was just listed");
         let len = file.len().expect("a simulated disk without faults");

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use ipfs_kit_fuzz::{TARGETS, Target};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// Mutations of every seed.
 const MUTATIONS: usize = 60;

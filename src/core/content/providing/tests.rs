@@ -201,7 +201,7 @@ fn closest_agrees_with_sorting_by_distance() {
 #[test]
 fn a_full_sweep_of_10000_peers_takes_under_2000_lookups() {
     let mut random = <ChaCha8Rng as rand_chacha::rand_core::SeedableRng>::seed_from_u64(1);
-    let position = |_| rand_chacha::rand_core::RngCore::next_u64(&mut random);
+    let position = |_| rand_chacha::rand_core::Rng::next_u64(&mut random);
     let network: Vec<u64> = (0..10_000).map(position).collect();
     let mut total = 0;
     for slice in 0..SLICES {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 use super::{Came, Config, Desire, Entry, FailureClass, Held, Input, Local, PinTracker, Want};
 use crate::id::{Cid, NodeId};
