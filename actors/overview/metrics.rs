@@ -122,9 +122,9 @@ async fn in_slices(mut slice: impl FnMut(Option<&Cid>) -> Option<Cid>) {
     }
 }
 
-/// All pins by state; `None` unless this node is a master.
+/// All pins by state; `None` unless this node is a master with a current state.
 fn all_pins(cluster: &Cluster) -> Option<PinSummary> {
-    if !cluster.consensus.status.read(|status| status.running) {
+    if !cluster.has_state() {
         return None;
     }
     let away = cluster.outlook.away();

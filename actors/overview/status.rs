@@ -124,7 +124,8 @@ fn raft_warnings(ctx: &Context) -> Vec<String> {
     if consensus.stands_still() {
         warnings.push("this master cannot write its Raft log: its disk is full or slow".into());
     }
-    let commit = consensus.status.read(|status| status.running.then_some(status.commit));
+    let commit = consensus.status.read(|status| status.commit);
+    let commit = ctx.cluster.has_state().then_some(commit);
     let known = commit.map(|it| it.max(ctx.view().read(|view| view.index())));
     if ctx.standalone.is_none() && known > Some(consensus.state.read(|state| state.index())) {
         warnings.push("this master is behind the log, so its pin counts may be out of date".into());

@@ -13,7 +13,7 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Packing, Route, Site};
+use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Operation, Packing, Route, Site};
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_handlers::authentication::authorise_forwarded;
 use ipfs_kit_handlers::context::{ASK_WITHIN, LEADER_PAUSE};
@@ -194,6 +194,12 @@ fn runs_here(ctx: &Context, info: &OpInfo) -> bool {
     let consensus = ctx.consensus();
     match info.site {
         Site::Local | Site::Any => true,
+        // These concern the master's own log, however far behind it is.
+        Site::AnyMaster
+            if [ops::RaftLog::NAME, ops::RaftSnapshotTake::NAME].contains(&info.name) =>
+        {
+            consensus.status.read(|status| status.running)
+        }
         Site::AnyMaster => ctx.cluster.has_state(),
         // One that no leader feeds shows the past.
         Site::Master => consensus.is_moving() && ctx.cluster.guide.follows(),

@@ -401,6 +401,10 @@ fn a_leaving_master_does_not_answer_from_its_old_state() {
             let (known, summary) = stage.during(asked).await?.unwrap();
             assert_eq!((known, summary.by_status.total()), (1, 2), "{host}");
         }
+        let asked = client::ask(&cluster, OTHER, "take a snapshot", |node| async move {
+            api::run::<ipfs_kit_core::ops::RaftSnapshotTake>(&*node, Nothing {}).await
+        });
+        assert_eq!(stage.during(asked).await?.unwrap().node, node, "its log is still its own");
         Ok(())
     });
 }
