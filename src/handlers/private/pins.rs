@@ -2,6 +2,7 @@
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::outside::remotes::PrivateRoot;
+use ipfs_kit_content::cid::versions;
 use ipfs_kit_core::claim::options::Predecessor;
 use ipfs_kit_core::claim::{Claim, Source};
 use ipfs_kit_core::error_code::Code;
@@ -28,7 +29,7 @@ pub async fn own_form(ctx: &Context, cid: &Cid, caller: Caller) -> Cid {
     if let Ok(found) = locate(ctx, cid, owner).await {
         return found;
     }
-    // A member that is down must not fail other pins.
+    // A member that is down must not fail other pins. The leader checks again, in `relate`.
     match private_root(ctx, &cid.to_cid(), &[own]).await {
         Some(PrivateRoot::Pinned) => cid.for_audience(Some(own)),
         Some(PrivateRoot::Unanswered) | None => cid.clone(),
@@ -57,7 +58,9 @@ pub async fn relate(ctx: &Context, pin: &mut PinAddRequest, caller: Caller) -> R
         };
         let is_claimed = |root: &Cid| claim(root, &|_| true).is_some();
         if is_by_hand && (pin.private, pin.origin) == (None, None) {
-            if pin.cid == public && state.pins().contains_key(&private) && !is_claimed(&public) {
+            let has_private_pin = versions(&public.to_cid())
+                .any(|root| state.pins().contains_key(&Cid::from(audience.key(&root))));
+            if pin.cid == public && has_private_pin && !is_claimed(&public) {
                 pin.cid = private.clone();
             } else if pin.cid == private && !is_claimed(&private) && is_claimed(&public) {
                 pin.cid = public.clone();

@@ -46,7 +46,8 @@ impl Handles<ops::PinStored, Caller> for Context {
             let message = format!("a request has at most {BLOCKS_PER_REQUEST_MAX} CIDs");
             return Err(failure(Code::TooLarge, message));
         }
-        self.consensus().state.read(|state| cids.retain(|root| state.was_stored(root)));
+        // "No" lets the reader ask outside, so it must not come from a master that is behind.
+        self.linearizable(|state| cids.retain(|root| state.was_stored(root))).await?;
         cids.retain(|root| root.audience().is_some_and(|it| may_read(self, caller, it)));
         Ok(RemoteCids { cids })
     }

@@ -122,6 +122,20 @@ async fn a_member_that_was_down_serves_only_cached_blocks_that_are_still_public(
     assert_eq!(members["hits"], 0, "revalidation sends no block: {stats}");
 }
 
+/// A search for the block finds the public one here, so only the leader's state tells that the pin is private.
+#[tokio::test]
+async fn pinning_the_other_cid_version_of_a_private_pin_keeps_it_private() {
+    let place = Place::new();
+    let (master, worker) = setup::cluster(&place, &[]).await;
+    let alice = User::add(&place, &master, &worker, "alice", &[]).await;
+    let secret = file(&place, "secret");
+    let cid = root(&master.json(&["add", "--cid-version", "0", &secret]).await);
+    let v1 = cid.parse::<Cid>().unwrap().to_cid().into_v1().unwrap().to_string();
+    alice.says(&["add", "--cid-version", "0", "--private", &secret]).await;
+
+    assert_eq!(alice.json(&["pin", "add", &v1, "--wait"]).await["private"], true);
+}
+
 /// The outside has the same content, so a read succeeds exactly if its CID is sent there.
 #[tokio::test]
 async fn the_root_of_a_private_pin_without_holders_is_not_requested_outside() {
