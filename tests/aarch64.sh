@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Cross-builds the package and the wheels for aarch64 into dist, installs them, and runs them under qemu-user.
-# Needs Debian 12 on x86-64 and Linux 6.7 or newer, and micromamba for the wheels. As root, it installs the cross
-# compiler and QEMU if needed.
+# Needs Debian 12 on x86-64 and Linux 6.7 or newer, and micromamba for the wheels. It adds the target with rustup
+# and, as root, installs the cross compiler and QEMU if needed.
 #
 # Usage: tests/aarch64.sh [package|wheels]
 source "$(dirname "$0")/harness/lib.sh"
@@ -19,13 +19,6 @@ from_debian() {
   touch status
   { "${apt[@]}" update && "${apt[@]}" "${@:2}"; } || skip "apt-get could not ${*:2}"
   for file in *.deb; do dpkg-deb --extract "$file" "$1"; done
-}
-
-debian_rust() { # DIRECTORY
-  from_debian "$1" download rustc-web libstd-rust-web-dev{,:arm64} libstd-rust-web-1.96 libllvm22 libz3-4
-  printf '#!/bin/bash\nLD_LIBRARY_PATH=%q exec %q --sysroot %q "$@"\n' \
-    "$1"/usr{/lib/x86_64-linux-gnu,/bin/rustc,} >"$1/rustc"
-  chmod +x "$1/rustc"
 }
 
 # emulated COMMAND...: runs it in namespaces where the kernel starts aarch64 binaries with QEMU, because nodes start
@@ -120,8 +113,6 @@ need_network_namespace
 emulated true || skip "needs a mount namespace"
 install_once "$cache/sysroot" from_debian -o APT::Architecture=arm64 \
   install --download-only --no-install-recommends libc6 libgcc-s1
-if [ ! -d "$("${RUSTC:-rustc}" --print target-libdir --target $target)" ]; then
-  install_once "$cache/rust" debian_rust
-  export RUSTC=$cache/rust/rustc
-fi
+[ -d "$(rustc --print target-libdir --target $target)" ] || rustup target add $target ||
+  skip "rustup could not install the standard library for $target"
 for part in ${1:-package wheels}; do "test_$part"; done
