@@ -6,7 +6,6 @@ import fcntl
 import multiprocessing
 import os
 import pickle
-import select
 import signal
 import subprocess
 import sys
@@ -105,13 +104,22 @@ def test_children_use_the_same_node_and_do_not_end_it(home: Path, way: str) -> N
     kit.stop()
 
 
+def _has_exited(pid: int) -> bool:
+    """Reads /proc, because some builds of Python lack `os.pidfd_open`."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except FileNotFoundError, ProcessLookupError:
+        return True
+    # The main thread may be a zombie while other threads still hold the sockets.
+    return "State:\tZ" in status and "Threads:\t1\n" in status
+
+
 def _kill_node(folder: Path) -> None:
     """Waits for the exit, because the listener may close before the connections do."""
     node = node_at(folder)
     assert node is not None
-    with open(os.pidfd_open(node), "rb", buffering=0) as process:
-        os.kill(node, signal.SIGKILL)
-        assert select.select([process], [], [], PATIENCE)[0]
+    os.kill(node, signal.SIGKILL)
+    daemon.wait_until(lambda: _has_exited(node), PATIENCE, "the node survives SIGKILL")
 
 
 def test_a_node_that_was_killed_is_there_again_for_the_next_request(home: Path) -> None:
