@@ -99,6 +99,8 @@ async fn a_site_is_served_by_path_and_from_its_own_origin() {
 
     let (moved, _) = begin(&node, &format!("/ipfs/{root}/app/x"), "Host: localhost:80\r\n").await;
     assert_eq!(moved.headers["location"], format!("http://{root}.ipfs.localhost:80/app/x"));
+    let (moved, _) = begin(&node, &format!("/ipfs/{root}/files?q=é"), "").await;
+    assert_eq!(moved.headers["location"], format!("/ipfs/{root}/files/?q=%C3%A9"));
     let own =
         finish(begin(&node, "/app/x", &format!("Host: {root}.ipfs.localhost\r\n")).await).await;
     assert_eq!((own.status, &own.body[..]), (200, &b"<p>home</p>"[..]));

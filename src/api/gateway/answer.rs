@@ -69,7 +69,6 @@ fn tidied(asked: &Asked<'_>) -> Result<Option<Response>, Refusal> {
     let rest = rest.split('#').next().unwrap_or(rest);
     let (path, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
     let path = cleaned(&percent_decode_str(path.trim_end_matches('/')).collect::<Vec<u8>>());
-    let query = percent_encoding::utf8_percent_encode(query, percent_encoding::CONTROLS);
     Ok(Some(redirect(
         StatusCode::MOVED_PERMANENTLY,
         &format!("/{scheme}{}{query}", escape::path(&path)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode};
 use url::form_urlencoded;
 
 #[cfg(test)]
@@ -14,6 +14,11 @@ const IN_FILE_NAME: &AsciiSet =
     &IN_PARAMETER.remove(b'$').remove(b'&').remove(b'+').remove(b'=').remove(b':').remove(b'@');
 const IN_SEGMENT: &AsciiSet = &IN_FILE_NAME.remove(b',').remove(b';');
 const IN_PATH: &AsciiSet = &IN_SEGMENT.remove(b'/');
+
+/// A whole URL, of which only what a header cannot hold is escaped.
+pub fn url(url: &str) -> String {
+    percent_encode(url.as_bytes(), CONTROLS).to_string()
+}
 
 /// A path, whose slashes stay.
 pub fn path(path: &[u8]) -> String {

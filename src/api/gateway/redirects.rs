@@ -119,10 +119,9 @@ pub fn find(file: &str, path: &[u8]) -> Result<Option<Matched>, RulesError> {
 impl Matched {
     /// Where to redirect to. The request's parameters replace the rule's.
     pub fn location(&self, query: &BTreeMap<String, Vec<String>>) -> String {
-        let to =
-            percent_encoding::utf8_percent_encode(&self.to, percent_encoding::CONTROLS).to_string();
+        let to = &self.to;
         if query.is_empty() {
-            return to;
+            return to.clone();
         }
         let (url, fragment) = to.split_at(to.find('#').unwrap_or(to.len()));
         let (url, own) = url.split_once('?').unwrap_or((url, ""));

@@ -114,7 +114,7 @@ pub async fn with_length(response: Response) -> Result<Response, Refusal> {
 }
 
 pub fn redirect(status: StatusCode, location: &str) -> Response {
-    (status, [(LOCATION, location)]).into_response()
+    (status, [(LOCATION, escape::url(location))]).into_response()
 }
 
 /// A response whose headers are being collected.

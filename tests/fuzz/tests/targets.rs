@@ -43,6 +43,11 @@ fn mutate(rng: &mut ChaCha8Rng, bytes: &[u8], other: &[u8]) -> Vec<u8> {
     bytes
 }
 
+fn run(target: &Target, input: &[u8]) {
+    let outcome = std::panic::catch_unwind(|| (target.run)(input));
+    assert!(outcome.is_ok(), "{} failed on b\"{}\"", target.name, input.escape_ascii());
+}
+
 #[test]
 fn every_target_bears_its_seeds_what_was_found_and_mutations() {
     for (number, target) in TARGETS.iter().enumerate() {
@@ -52,12 +57,12 @@ fn every_target_bears_its_seeds_what_was_found_and_mutations() {
         inputs.extend(regressions(target));
         inputs.push(Vec::new());
         for input in &inputs {
-            (target.run)(input);
+            run(target, input);
         }
         for input in &inputs {
             for _ in 0..MUTATIONS {
                 let other = &inputs[rng.next_u32() as usize % inputs.len()];
-                (target.run)(&mutate(&mut rng, input, other));
+                run(target, &mutate(&mut rng, input, other));
             }
         }
     }
