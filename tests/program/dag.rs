@@ -7,7 +7,7 @@ use ipfs_kit_content::cid::{Cid, Codec, Version, sha2_256_cid};
 use ipfs_kit_content::ipld::{Ipld, encode};
 use serde_json::Value;
 
-use super::harness::{Ended, Node, Place, kit_through, text};
+use super::harness::{Ended, Node, Place, http_get, kit_through, read, text};
 
 pub type Blocks = Vec<(Cid, Vec<u8>)>;
 
@@ -63,6 +63,9 @@ async fn a_tree_leaves_as_car_and_comes_back_the_same() {
     assert_eq!(std::fs::read(&file).unwrap(), std::fs::read(&piped_file).unwrap());
     let again = from.run(&["dag", "export", &root, "-o", text(&file)]).await;
     again.refused(8, "E_DESTINATION", &["already exists"]);
+    // A CID may follow any text that ends in `/ipfs/`. That text stays out of the headers.
+    let path = format!("/api/v1/dag/export/%C3%A9%0A%2Fipfs%2F{root}");
+    assert_eq!(http_get(&from, &path, Some(&read(&from, "api.token"))).await.0, 200);
 
     let rows = to.json(&["dag", "import", text(&file)]).await;
     assert_eq!((&rows[0]["cid"], &rows[0]["pinned"]), (&root.as_str().into(), &true.into()));

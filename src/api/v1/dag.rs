@@ -23,12 +23,13 @@ use super::shared::V1;
 
 /// `GET /dag/export/CID`: a DAG as CARv1.
 pub async fn export(api: V1, Path(cid): Path<String>, headers: HeaderMap) -> Answer {
-    let car = begun(api.node.export_car(parse(&cid)?)).await?;
+    let cid = parse(&cid)?;
+    let car = begun(api.node.export_car(cid.clone())).await?;
     let value = |text: String| HeaderValue::try_from(text).expect("a CID is ASCII");
     let answer = [
         (CONTENT_TYPE.as_str(), HeaderValue::from_static(wire::CAR)),
         (ETAG.as_str(), value(format!("\"{cid}.car\""))),
-        (wire::CID_HEADER, value(cid)),
+        (wire::CID_HEADER, value(cid.to_string())),
     ];
     Ok((answer, Body::from_stream(api.remembering(headers, car))).into_response())
 }
