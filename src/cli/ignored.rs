@@ -37,6 +37,8 @@ pub fn leave_out(walk: Walk, lines: &[String], file: Option<&Path>) -> Result<Wa
 }
 
 fn add_rule(rules: &mut GitignoreBuilder, line: &str) -> Result<(), CliError> {
+    // The library trims only spaces. An invisible tab or CR would keep a rule from leaving out a secret.
+    let line = if line.ends_with("\\ ") { line } else { line.trim_end() };
     if !line.starts_with('#') {
         glob::check(line).map_err(|error| {
             CliError::new(Code::Usage, error.to_string()).hint("split it into several patterns")

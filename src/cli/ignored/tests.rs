@@ -41,6 +41,9 @@ fn rules_leave_out_what_they_match_as_in_a_gitignore() {
     assert_eq!(anchored, (1, " a b b/build b/build/out b/c b/x.tmp keep.tmp".to_owned()));
     let survey = ignoring(&["*.tmp"], None).unwrap().survey().unwrap();
     assert_eq!((survey.ignored.count, survey.files), (2, 3));
+    for line in ["*.tmp\t", "*.tmp\r", "*.tmp \u{a0}"] {
+        assert_eq!(names(&ignoring(&[line], None).unwrap()).0, 2, "{line:?}");
+    }
 
     let missing = ignoring(&[], Some(Path::new("no/such/rules"))).unwrap_err();
     assert_eq!(missing.code(), "E_PATH");
