@@ -139,6 +139,15 @@ impl<'de> Visitor<'de> for ContentVisitor {
         Ok(Content::Scalar(value.into()))
     }
 
+    // No setting takes so large an integer. As a float it gets the setting's own error message.
+    fn visit_i128<E>(self, value: i128) -> Result<Content, E> {
+        Ok(Content::Scalar((value as f64).into()))
+    }
+
+    fn visit_u128<E>(self, value: u128) -> Result<Content, E> {
+        Ok(Content::Scalar((value as f64).into()))
+    }
+
     fn visit_f64<E>(self, value: f64) -> Result<Content, E> {
         Ok(Content::Scalar(value.into()))
     }

@@ -19,6 +19,12 @@ fn lines(node: &Node) -> Vec<(String, u64)> {
 }
 
 #[test]
+fn integers_beyond_64_bits_are_floats() {
+    let value = parse("[100000000000000000000, -100000000000000000000]").unwrap().to_value();
+    assert_eq!(value, serde_json::json!([1e20, -1e20]));
+}
+
+#[test]
 fn every_key_has_its_line() {
     let yaml = "# comment\nrole: worker\n\nraft:\n  # more\n  tick: 5ms\n  election_ticks:\n    20\nlisten:\n  - 'a:1'\n";
     assert_eq!(
