@@ -92,6 +92,8 @@ fn answer<T>(
 ) -> io::Result<()> {
     let mut control = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     setsid()?;
+    // A sandbox may refuse the call, and the job runs without them too.
+    let _ = resources::allow_huge_pages();
     let restrict = |memfd| resources::give_up_privileges().and_then(|()| calls::restrict(memfd));
     let mut line = String::new();
     if io::stdin().read_line(&mut line)? == 0 {

@@ -5,7 +5,8 @@ use std::{fs, io};
 use ipfs_kit_model::task::job::JobLimits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{
-    CapabilitySet, CapabilitySets, capabilities, set_capabilities, set_no_new_privs,
+    CapabilitySet, CapabilitySets, capabilities, disable_transparent_huge_pages, set_capabilities,
+    set_no_new_privs,
 };
 
 /// Room for the job's threads, and for whatever else its user starts meanwhile.
@@ -23,6 +24,11 @@ pub(crate) fn give_up_privileges() -> io::Result<()> {
         set_capabilities(None, sets)?;
     }
     Ok(())
+}
+
+/// The node's allocator turns huge pages off for its process, and a job would inherit that.
+pub(crate) fn allow_huge_pages() -> io::Result<()> {
+    Ok(disable_transparent_huge_pages(false)?)
 }
 
 /// The kernel counts all threads of the user, so this can only be a rough bound on top of those that exist.

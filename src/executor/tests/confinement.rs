@@ -119,6 +119,18 @@ fn a_program_has_no_capabilities() {
 }
 
 #[test]
+fn a_program_may_use_huge_pages_although_the_node_does_not() {
+    let state = || {
+        let readable = vec!["/proc".into()];
+        let program = Program::Exec { path: "/bin/grep".into(), readable };
+        Case::new(program, &["THP_enabled", "/proc/self/status"]).succeeds().log
+    };
+    let before = state();
+    rustix::thread::disable_transparent_huge_pages(true).unwrap();
+    assert_eq!(state(), before);
+}
+
+#[test]
 fn only_a_job_with_gpus_gets_what_cuda_needs() {
     let script = r#"exec 2>/dev/null; echo "[$CUDA_VISIBLE_DEVICES]"; "$0" probe | grep memfd
         sh -c 'echo name >/proc/self/task/$$/comm && echo comm'
