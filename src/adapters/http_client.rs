@@ -76,8 +76,7 @@ fn builder() -> ClientBuilder {
     static CRYPTOGRAPHY: Once = Once::new();
     CRYPTOGRAPHY.call_once(|| {
         // Another part of the process may have chosen already, and then its choice counts.
-        #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = ipfs_kit_tls::provider().install_default();
     });
     let agent = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));
     Client::builder().user_agent(agent).dns_resolver(Resolver)

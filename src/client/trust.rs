@@ -21,8 +21,7 @@ struct Verifier {
 
 /// Verifies servers against the machine's roots and these. Fails if there is no root at all.
 pub fn config(extra_roots: &[CertificateDer<'static>]) -> Result<ClientConfig, Error> {
-    #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(ipfs_kit_tls::provider());
     let platform = rustls_platform_verifier::Verifier::new_with_extra_roots(
         extra_roots.to_vec(),
         Arc::clone(&provider),

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
+use ipfs_kit_tls::provider;
 use rustls::ServerConfig;
-use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -60,11 +60,6 @@ fn load([certificate, key]: &[PathBuf; 2]) -> Result<Arc<CertifiedKey>, TlsError
         secret.map_err(|_| failed(key, &"it has no unencrypted private key in PEM format"))?;
     let certified = CertifiedKey::from_der(chain, secret, &provider());
     Ok(Arc::new(certified.map_err(|error| failed(key, &error))?))
-}
-
-#[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-fn provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
 }
 
 impl Tls {

@@ -18,7 +18,7 @@ use futures_rustls::rustls::client::danger::{
     HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
 };
 use futures_rustls::rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls13_signature_with_raw_key,
+    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key,
 };
 use futures_rustls::rustls::pki_types::{
     CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, SubjectPublicKeyInfoDer,
@@ -58,8 +58,7 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub(crate) fn new(keypair: &Keypair) -> Result<Self, StartError> {
-        #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(ipfs_kit_tls::provider());
         let private = [&PKCS8_PREFIX[..], &keypair.to_seed()].concat();
         let private = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(private));
         let signing = provider.key_provider.load_private_key(private).map_err(|error| {

@@ -189,7 +189,8 @@ fn only_the_engine_depends_on_an_api() {
                 false => {
                     ["src/api", "src/client", "src/http", "src/interface"].into_iter().any(is_in)
                         && name.strip_prefix("ipfs-kit-").is_some_and(|it| {
-                            !["client", "content", "http", "interface", "model"].contains(&it)
+                            !["client", "content", "http", "interface", "model", "tls"]
+                                .contains(&it)
                         })
                 }
             };

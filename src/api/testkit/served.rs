@@ -24,8 +24,7 @@ pub const PATIENCE: Duration = Duration::from_secs(3600);
 /// A plain HTTP client for a local API.
 pub fn http_client() -> ClientBuilder {
     // Fails if a provider is already installed, which serves as well.
-    #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = ipfs_kit_tls::provider().install_default();
     Client::builder().no_proxy().tls_certs_only([])
 }
 

@@ -26,8 +26,7 @@ const ALPN: &[u8] = b"libp2p";
 
 /// Sessions are never resumed, so every connection proves the peer's key.
 pub(super) fn configs(identity: &Keypair) -> Result<(ClientConfig, ServerConfig), Error> {
-    #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(ipfs_kit_tls::provider());
     let (encoded, pkcs8) = certificate::generate(identity).ok_or(Error::FailedToGetRandomBytes)?;
     let private = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(pkcs8));
     let key = provider.key_provider.load_private_key(private)?;

@@ -5,8 +5,7 @@ use super::*;
 const NOW_S: u64 = 1_800_000_000;
 
 fn verified(encoded: &[u8], now_s: u64) -> Option<PeerId> {
-    #[expect(deprecated, reason = "ring is the only provider; see deny.toml")]
-    let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+    let algorithms = ipfs_kit_tls::provider().signature_verification_algorithms;
     let certificate = Certificate::parse(encoded)?;
     let is_valid = certificate.is_valid_at(now_s) && certificate.is_self_signed(algorithms.all);
     certificate.peer().filter(|_| is_valid)
