@@ -259,9 +259,9 @@ impl Actor for ClusterCtlActor {
             if !actor.leading {
                 return;
             }
-            actor.planner.usage = free_space::usage(&actor.deps.heard);
+            let has_gained = actor.planner.tell_usage(free_space::usage(&actor.deps.heard));
             actor.measure(ctx);
-            if actor.planner.tell_away(actor.deps.outlook.judged_away()) {
+            if actor.planner.tell_away(actor.deps.outlook.judged_away()) || has_gained {
                 actor.drive(ctx, Input::Tick);
             }
             actor.rebalance(ctx);

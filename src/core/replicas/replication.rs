@@ -50,6 +50,8 @@ pub const EFFECTS_MAX: usize = 2 * SCAN_SLICE + 5 * PROPOSED_MAX + 8;
 const RETRIES_MAX: usize = 65_536;
 /// Pins that are counted in [`Status::replacing`].
 const REPLACING_MAX: usize = 65_536;
+/// Free space that grows by a quarter, and by this much, may fit replicas that did not fit before.
+const GAIN_BYTES_MIN: u64 = 1 << 20;
 
 #[derive(Clone, Copy)]
 struct Proposed {
@@ -96,7 +98,11 @@ pub struct Planner {
     /// Members that are not heard of and do not count as lost yet.
     away: BTreeSet<NodeId>,
     /// What members have reported of their stores.
-    pub usage: BTreeMap<NodeId, Usage>,
+    usage: BTreeMap<NodeId, Usage>,
+    /// The least free space of each member, in bytes, since it last gained some.
+    least_free: BTreeMap<NodeId, u64>,
+    /// One has, since the last step.
+    has_gained_space: bool,
     /// Members whose removal was proposed, until when an answer is awaited.
     removing: BTreeMap<NodeId, u64>,
     /// The end that was proposed to be carried out, and when it is proposed again if it is still to come.
@@ -204,6 +210,21 @@ impl Planner {
         !changed.is_empty()
     }
 
+    /// What members have reported of their stores. Returns whether one has gained space, which calls for a step.
+    pub fn tell_usage(&mut self, usage: BTreeMap<NodeId, Usage>) -> bool {
+        for (node, Usage { used_bytes, max_bytes, .. }) in &usage {
+            let free = max_bytes.saturating_sub(*used_bytes);
+            let least = self.least_free.entry(*node).or_insert(free);
+            let is_gain = free.saturating_sub(*least) >= GAIN_BYTES_MIN.max(*least / 4);
+            if is_gain || free < *least {
+                *least = free;
+            }
+            self.has_gained_space |= is_gain;
+        }
+        self.usage = usage;
+        self.has_gained_space
+    }
+
     /// What it is at.
     pub fn status(&self) -> Status {
         let running = self.repairing.values().map(|(_, urgency)| *urgency);
@@ -235,6 +256,9 @@ impl Planner {
 
     fn note_member(&mut self, node: NodeId, state: &ClusterState) {
         let member = state.members().get(&node);
+        if member.is_none() {
+            self.least_free.remove(&node);
+        }
         if is_leaving(state, node) {
             if self.leaving.insert(node) {
                 // No index says what was added through it.
@@ -356,6 +380,14 @@ impl Planner {
         }
         self.repairing.retain(|_, (until_ms, _)| *until_ms > now_ms);
         self.removing.retain(|_, deadline_ms| *deadline_ms > now_ms);
+        if std::mem::take(&mut self.has_gained_space) {
+            // Not at once, because the space may be that of the attempt that has just failed.
+            let due_ms = now_ms.saturating_add(self.config.retry_ms);
+            for (cid, retry) in self.retries.iter_mut().filter(|(_, it)| it.due_ms > due_ms) {
+                retry.due_ms = due_ms;
+                self.agenda.put(cid, due_ms);
+            }
+        }
         if self.rescan_at_ms <= now_ms {
             self.is_regular = !self.scans.is_running();
             self.rescan_at_ms = now_ms.saturating_add(self.config.rescan_ms);
@@ -461,8 +493,9 @@ impl Planner {
 
     fn back_off(&mut self, now_ms: u64, cid: &Cid) {
         let retry = self.retries.get(cid).copied();
-        if retry.is_some_and(|retry| retry.due_ms > now_ms) {
-            return;
+        if let Some(retry) = retry.filter(|retry| retry.due_ms > now_ms) {
+            // The agenda keeps only a pin's earliest time, which may have been another one.
+            return self.agenda.put(cid, retry.due_ms);
         }
         let attempts = retry.map_or(0, |retry| retry.attempts.saturating_add(1));
         let wait_ms = self.config.retry_ms.saturating_mul(1 << attempts.min(20));

@@ -285,6 +285,41 @@ fn a_pin_that_fails_everywhere_is_a_visible_state_and_is_retried_more_and_more_s
 }
 
 #[test]
+fn a_retry_is_kept_when_a_member_returns_during_the_wait() {
+    let mut cluster = five_workers();
+    cluster.broken = (1..=6).map(NodeId).collect();
+    cluster.commit(Op::Pin { spec: pin_spec(2, 1, 2), holders: vec![NodeId(4), NodeId(5)] });
+    cluster.pass(30_000);
+    for liveness in [Liveness::Lost, Liveness::Alive] {
+        cluster.set_liveness(6, liveness);
+        cluster.settle();
+    }
+    cluster.broken.clear();
+    cluster.pass(Config::default().retry_ms);
+    assert_eq!(cluster.live(2), 2);
+}
+
+#[test]
+fn a_long_wait_for_a_retry_is_cut_short_when_a_member_gains_space() {
+    let mut cluster = five_workers();
+    let with_free = |cluster: &mut Cluster, max_bytes| {
+        let usage = (1..=6).map(|it| (NodeId(it), Usage { max_bytes, ..Usage::default() }));
+        cluster.planner.tell_usage(usage.collect());
+        cluster.step(Input::Tick);
+        cluster.pass(Config::default().retry_ms);
+        cluster.live(1)
+    };
+    with_free(&mut cluster, 1 << 30);
+    with_free(&mut cluster, 8 << 20);
+    cluster.broken = (1..=6).map(NodeId).collect();
+    cluster.set_liveness(2, Liveness::Lost);
+    cluster.pass(5_400_000);
+    cluster.broken.clear();
+    assert_eq!(with_free(&mut cluster, 9 << 20), 1, "a small gain changes nothing");
+    assert_eq!(with_free(&mut cluster, 1 << 30), 2);
+}
+
+#[test]
 fn a_failing_pin_is_tried_at_once_on_a_member_that_comes() {
     let mut cluster = five_workers();
     cluster.broken = (1..=6).map(NodeId).collect();
