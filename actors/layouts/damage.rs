@@ -8,18 +8,24 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::read::Blocks;
 use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::links::links;
 use ipfs_kit_content::read::{Cursor, DirectoryCursor, Resolved, Step};
 use ipfs_kit_content::{dag_pb, name, private};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id;
 use ipfs_kit_core::limits::{BLOCKS_PER_REQUEST_MAX, PAGE_MAX, TREE_DEPTH_MAX};
+use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{
-    self, CidRequest, DamagePage, DamagedPath, Handles, PartPlace, PinDamageRequest,
+    self, CidRequest, DamagePage, DamagedPath, Handles, PartHolders, PartPlace, PinDamageRequest,
+    ReplicaInfo,
 };
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_handlers::content::{blocks_of, read_failure};
 use ipfs_kit_handlers::{Caller, failure};
+use ipfs_kit_parts::Rebuild;
 use tokio::time::Instant;
 
 use crate::Layouts;
@@ -47,6 +53,10 @@ enum Work {
 struct Search<'a> {
     service: &'a Layouts,
     blocks: Blocks,
+    /// The root, if a holder of the pin itself is up. Those keep the root's block besides its part.
+    held_root: Option<Cid>,
+    /// The groups whose lists could not be read, by their first list.
+    unread: Shared<BTreeSet<id::Cid>>,
 }
 
 fn invalid(error: &dyn std::error::Error) -> Failure {
@@ -65,23 +75,37 @@ impl Search<'_> {
             let located = located.ok_or_else(|| {
                 failure(Code::Unavailable, "no master has said where the blocks are".into())
             })?;
-            let is_readable = |PartPlace(group, shard, _): &&PartPlace| {
-                located
-                    .groups
-                    .get(*group as usize)
-                    .and_then(|it| it.get(usize::from(*shard)))
-                    .is_some_and(|it| it.is_readable)
-            };
-            found.extend(links.iter().zip(&located.blocks).map(|((cid, dag_bytes), places)| {
-                match places.iter().find(is_readable) {
-                    None if identity_data(cid).is_none() => Found::Lost,
-                    _ if Codec::of(cid) == Some(Codec::Raw) => Found::Leaf,
-                    Some(place) if *dag_bytes == Some(place.2.into()) => Found::Leaf,
-                    _ => Found::Node,
+            for (((cid, dag_bytes), key), places) in links.iter().zip(&cids).zip(&located.blocks) {
+                let mut is_readable = identity_data(cid).is_some() || self.held_root == Some(*cid);
+                for PartPlace(group, shard, _) in places {
+                    let parts = located.groups.get(*group as usize).map_or(&[][..], Vec::as_slice);
+                    is_readable = is_readable
+                        || parts.get(usize::from(*shard)).is_some_and(|it| it.is_readable)
+                        || self.can_rebuild(key, parts).await;
                 }
-            }));
+                let is_leaf = Codec::of(cid) == Some(Codec::Raw)
+                    || places.first().is_some_and(|it| *dag_bytes == Some(it.2.into()));
+                found.push(match (is_readable, is_leaf) {
+                    (false, _) => Found::Lost,
+                    (true, true) => Found::Leaf,
+                    (true, false) => Found::Node,
+                });
+            }
         }
         Ok(found)
+    }
+
+    /// A block beyond the end of the group's other lost shards needs fewer holders than its whole shard does.
+    async fn can_rebuild(&self, cid: &Cid, parts: &[PartHolders]) -> bool {
+        let [first, .., _] = parts else { return false };
+        if self.unread.read(|unread| unread.contains(&first.list)) {
+            return false;
+        }
+        let Some(group) = self.service.group(parts).await else {
+            self.unread.write(|unread| unread.insert(first.list.clone()));
+            return false;
+        };
+        Rebuild::plan(&group, cid, &[], |shard, _| parts[shard].is_readable).is_ok()
     }
 
     async fn read(&self, cid: Cid) -> Result<Bytes, Failure> {
@@ -208,12 +232,21 @@ impl Handles<ops::PinDamage, Caller> for Layouts {
                 .then(|| DamagedPath { path: cid.public().to_string(), cid: cid.public() });
             return Ok(DamagePage { items: all.into_iter().collect(), next: None });
         }
-        let blocks =
-            Blocks { purpose: Purpose::Warm, ..blocks_of(&self.ctx, pin.cid, caller).await };
-        Box::pin(
-            Search { service: self, blocks }
-                .page(cid.public().to_cid(), &after.unwrap_or_default()),
-        )
-        .await
+        let is_up = |it: &ReplicaInfo| {
+            it.state == ReplicaState::Pinned
+                && !it.away
+                && it.liveness.is_some_and(|it| it != Liveness::Lost)
+        };
+        let root = cid.public().to_cid();
+        let search = Search {
+            service: self,
+            held_root: pin.replicas.iter().any(is_up).then_some(root),
+            blocks: Blocks {
+                purpose: Purpose::Warm,
+                ..blocks_of(&self.ctx, pin.cid, caller).await
+            },
+            unread: Shared::default(),
+        };
+        Box::pin(search.page(root, &after.unwrap_or_default())).await
     }
 }

@@ -146,9 +146,17 @@ def lost_shards_are_rebuilt(network):
 def a_damaged_pin_names_its_files(network):
     cluster, tree = Cluster(network, 4, 32 * MIB, timeout="1s"), small_files(network)
     (tree / "large").write_bytes(os.urandom(8 * MIB))
-    master, names, partly = cluster.master, ["large", *(f"0/{number}" for number in range(3))], 0
-    for profile in "unixfs-v0-2015", "unixfs-v1-2025":
-        cid = master.add(tree, "--erasure", "2+1", "--profile", profile)
+    # The last of these lies beyond the end of the other data shard, so the parity alone gives it.
+    (odd := network.path()).mkdir()
+    for name in "abc":
+        (odd / name).write_bytes(os.urandom(4096))
+    master, sample, partly = cluster.master, ["large", *(f"0/{number}" for number in range(3))], 0
+    for profile, root, names in (
+        ("unixfs-v1-2025", odd, "abc"),
+        ("unixfs-v0-2015", tree, sample),
+        ("unixfs-v1-2025", tree, sample),
+    ):
+        cid = master.add(root, "--erasure", "2+1", "--profile", profile)
         cluster.stored_bytes()
         assert master.json("pin", "damage", cid) == []
         for pair in itertools.combinations(cluster.workers, 2):
@@ -160,6 +168,7 @@ def a_damaged_pin_names_its_files(network):
                 for path in (f"{cid}/{name}" for name in names):
                     is_named = any(f"{path}/".startswith(f"{it}/") for it in damaged)
                     assert is_named == (master.run("cat", path, check=False) is None), (path, damaged[:9])
+                assert (cid in damaged) == (master.run("block", "get", cid, check=False) is None), damaged[:9]
                 assert len(set(damaged)) == len(damaged)
                 partly += len(damaged) > 1
         master.run("pin", "rm", cid)
