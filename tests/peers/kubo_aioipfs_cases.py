@@ -3,6 +3,9 @@
 import asyncio
 import sys
 
+import setuptools  # noqa: F401 - it provides distutils, which aioipfs imports
+
+# isort: split
 import aioipfs
 from harness.nodes import TIMEOUT_SECONDS, OwnPeer
 from harness.runner import parser_of, run

@@ -5,6 +5,7 @@ import importlib
 import inspect
 import json
 import os
+import site
 import sys
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -58,6 +59,8 @@ def repair_aioipfs():
 class Driver:
     def __init__(self, package):
         sys.path.insert(0, str(package.parent))
+        # A .pth file there provides distutils, which aioipfs imports.
+        site.addsitedir(str(package.parent))
         self.module = importlib.import_module(package.name)
         # Kept, so that subscriptions stay open.
         self.results = []
