@@ -1,6 +1,6 @@
 //! Names the files of a pin that cannot be read. It reads blocks with links, and only locates the others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,9 +23,10 @@ use ipfs_kit_core::ops::{
     ReplicaInfo,
 };
 use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::remote::locator::BlockKey;
 use ipfs_kit_handlers::content::{blocks_of, read_failure};
 use ipfs_kit_handlers::{Caller, failure};
-use ipfs_kit_parts::Rebuild;
+use ipfs_kit_parts::{Group, Rebuild};
 use tokio::time::Instant;
 
 use crate::Layouts;
@@ -55,12 +56,21 @@ struct Search<'a> {
     blocks: Blocks,
     /// The root, if a holder of the pin itself is up. Those keep the root's block besides its part.
     held_root: Option<Cid>,
-    /// The groups whose lists could not be read, by their first list.
-    unread: Shared<BTreeSet<id::Cid>>,
+    /// For each damaged group that was met, by its first list, so that the lists are read once.
+    rebuildable: Shared<BTreeMap<id::Cid, BTreeSet<BlockKey>>>,
 }
 
 fn invalid(error: &dyn std::error::Error) -> Failure {
     failure(Code::Content, with_causes(error))
+}
+
+/// The blocks of lost shards that can still be read. One beyond the end of the other lost shards needs fewer holders.
+fn rebuildable(group: &Group, parts: &[PartHolders]) -> BTreeSet<BlockKey> {
+    let lost = group.parts().iter().zip(parts).filter(|(_, it)| !it.is_readable);
+    let has_plan =
+        |cid: &Cid| Rebuild::plan(group, cid, &[], |shard, _| parts[shard].is_readable).is_ok();
+    let blocks = lost.flat_map(|(part, _)| part.entries()).map(|it| it.cid);
+    blocks.filter(has_plan).map(|cid| BlockKey::of(&cid)).collect()
 }
 
 impl Search<'_> {
@@ -95,17 +105,14 @@ impl Search<'_> {
         Ok(found)
     }
 
-    /// A block beyond the end of the group's other lost shards needs fewer holders than its whole shard does.
     async fn can_rebuild(&self, cid: &Cid, parts: &[PartHolders]) -> bool {
         let [first, .., _] = parts else { return false };
-        if self.unread.read(|unread| unread.contains(&first.list)) {
-            return false;
+        if !self.rebuildable.read(|known| known.contains_key(&first.list)) {
+            let blocks = self.service.group(parts).await.map(|it| rebuildable(&it, parts));
+            self.rebuildable
+                .write(|known| known.insert(first.list.clone(), blocks.unwrap_or_default()));
         }
-        let Some(group) = self.service.group(parts).await else {
-            self.unread.write(|unread| unread.insert(first.list.clone()));
-            return false;
-        };
-        Rebuild::plan(&group, cid, &[], |shard, _| parts[shard].is_readable).is_ok()
+        self.rebuildable.read(|known| known[&first.list].contains(&BlockKey::of(cid)))
     }
 
     async fn read(&self, cid: Cid) -> Result<Bytes, Failure> {
@@ -245,7 +252,7 @@ impl Handles<ops::PinDamage, Caller> for Layouts {
                 purpose: Purpose::Warm,
                 ..blocks_of(&self.ctx, pin.cid, caller).await
             },
-            unread: Shared::default(),
+            rebuildable: Shared::default(),
         };
         Box::pin(search.page(root, &after.unwrap_or_default())).await
     }
