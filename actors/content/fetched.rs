@@ -8,6 +8,7 @@ use ipfs_kit_content::links::links;
 use ipfs_kit_content::private;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
 
 use crate::causes::with_causes;
@@ -47,7 +48,7 @@ pub enum TransferError {
         last: String,
     },
     /// The store can't take it.
-    #[error("can't store the blocks: {reason}")]
+    #[error("{}{reason}", ReplicaState::NOT_STORED)]
     Store {
         /// Whether space is the reason.
         full: bool,

@@ -259,7 +259,8 @@ impl Actor for ClusterCtlActor {
             if !actor.leading {
                 return;
             }
-            let has_gained = actor.planner.tell_usage(free_space::usage(&actor.deps.heard));
+            let usage = free_space::usage(&actor.deps.heard);
+            let has_gained = actor.planner.tell_usage(actor.now_ms, usage);
             actor.measure(ctx);
             if actor.planner.tell_away(actor.deps.outlook.judged_away()) || has_gained {
                 actor.drive(ctx, Input::Tick);

@@ -106,6 +106,13 @@ impl ReplicaState {
     pub const DISCARDED_NEW: &str = "out of space, so the first download is discarded: ";
     /// What it becomes if another replica is complete.
     pub const DISCARDED: &str = "out of space, so the partial replica is discarded: ";
+    /// What a reason contains if the holder's store has refused the blocks.
+    pub const NOT_STORED: &str = "can't store the blocks: ";
+
+    /// Whether the holder's store has refused the blocks, as a full one does.
+    pub fn is_store_failure(&self) -> bool {
+        matches!(self, Self::Failed { reason } if reason.contains(Self::NOT_STORED))
+    }
 
     /// The rest of a failure's reason, if it begins so.
     pub fn reason_after(&self, prefix: &str) -> Option<&str> {

@@ -62,7 +62,14 @@ struct Proposed {
 #[derive(Clone, Copy)]
 struct Retry {
     attempts: u32,
+    since_ms: u64,
     due_ms: u64,
+}
+
+/// When a member last gained free space, and the least that it has had since.
+struct Space {
+    gained_ms: u64,
+    least_bytes: u64,
 }
 
 /// Why a pin is looked at.
@@ -99,10 +106,7 @@ pub struct Planner {
     away: BTreeSet<NodeId>,
     /// What members have reported of their stores.
     usage: BTreeMap<NodeId, Usage>,
-    /// The least free space of each member, in bytes, since it last gained some.
-    least_free: BTreeMap<NodeId, u64>,
-    /// One has, since the last step.
-    has_gained_space: bool,
+    spaces: BTreeMap<NodeId, Space>,
     /// Members whose removal was proposed, until when an answer is awaited.
     removing: BTreeMap<NodeId, u64>,
     /// The end that was proposed to be carried out, and when it is proposed again if it is still to come.
@@ -211,18 +215,21 @@ impl Planner {
     }
 
     /// What members have reported of their stores. Returns whether one has gained space, which calls for a step.
-    pub fn tell_usage(&mut self, usage: BTreeMap<NodeId, Usage>) -> bool {
+    pub fn tell_usage(&mut self, now_ms: u64, usage: BTreeMap<NodeId, Usage>) -> bool {
+        let mut has_gained = false;
         for (node, Usage { used_bytes, max_bytes, .. }) in &usage {
             let free = max_bytes.saturating_sub(*used_bytes);
-            let least = self.least_free.entry(*node).or_insert(free);
-            let is_gain = free.saturating_sub(*least) >= GAIN_BYTES_MIN.max(*least / 4);
-            if is_gain || free < *least {
-                *least = free;
+            let space =
+                self.spaces.entry(*node).or_insert(Space { least_bytes: free, gained_ms: 0 });
+            space.least_bytes = space.least_bytes.min(free);
+            if free - space.least_bytes >= GAIN_BYTES_MIN.max(space.least_bytes / 4) {
+                *space = Space { least_bytes: free, gained_ms: now_ms };
+                self.scans.request_member(*node);
+                has_gained = true;
             }
-            self.has_gained_space |= is_gain;
         }
         self.usage = usage;
-        self.has_gained_space
+        has_gained
     }
 
     /// What it is at.
@@ -257,7 +264,7 @@ impl Planner {
     fn note_member(&mut self, node: NodeId, state: &ClusterState) {
         let member = state.members().get(&node);
         if member.is_none() {
-            self.least_free.remove(&node);
+            self.spaces.remove(&node);
         }
         if is_leaving(state, node) {
             if self.leaving.insert(node) {
@@ -380,14 +387,6 @@ impl Planner {
         }
         self.repairing.retain(|_, (until_ms, _)| *until_ms > now_ms);
         self.removing.retain(|_, deadline_ms| *deadline_ms > now_ms);
-        if std::mem::take(&mut self.has_gained_space) {
-            // Not at once, because the space may be that of the attempt that has just failed.
-            let due_ms = now_ms.saturating_add(self.config.retry_ms);
-            for (cid, retry) in self.retries.iter_mut().filter(|(_, it)| it.due_ms > due_ms) {
-                retry.due_ms = due_ms;
-                self.agenda.put(cid, due_ms);
-            }
-        }
         if self.rescan_at_ms <= now_ms {
             self.is_regular = !self.scans.is_running();
             self.rescan_at_ms = now_ms.saturating_add(self.config.rescan_ms);
@@ -467,6 +466,7 @@ impl Planner {
         out: &mut Vec<Effect>,
     ) {
         let cid = &pin.spec.cid;
+        self.shorten_wait(pin);
         let due = self.retries.get(cid).is_some_and(|retry| retry.due_ms <= now_ms);
         let effort = if due { Effort::Again } else { Effort::First };
         let plan = Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
@@ -487,6 +487,17 @@ impl Planner {
         self.propose(now_ms, state, pin, plan, out);
     }
 
+    /// If a holder that could not store the pin has gained space, the wait is as after a first failure. It is not skipped,
+    /// because the space may be that of the failed attempt.
+    fn shorten_wait(&mut self, pin: &Pin) {
+        let Some(retry) = self.retries.get_mut(&pin.spec.cid) else { return };
+        let full = pin.replicas.iter().filter(|(_, replica)| replica.state.is_store_failure());
+        let gains = full.filter_map(|(node, _)| Some(self.spaces.get(node)?.gained_ms));
+        if let Some(gained_ms) = gains.filter(|it| *it >= retry.since_ms).min() {
+            retry.due_ms = retry.due_ms.min(gained_ms.saturating_add(self.config.retry_ms));
+        }
+    }
+
     fn when(&self, now_ms: u64, effort: Effort) -> When<'_> {
         When { effort, now_ms, settle_ms: self.config.trim_settle_ms, away: &self.away }
     }
@@ -503,7 +514,7 @@ impl Planner {
         if self.retries.len() >= RETRIES_MAX {
             self.retries.pop_last();
         }
-        self.retries.insert(cid.clone(), Retry { attempts, due_ms });
+        self.retries.insert(cid.clone(), Retry { attempts, since_ms: now_ms, due_ms });
         self.agenda.put(cid, due_ms);
     }
 

@@ -27,6 +27,8 @@ struct Cluster {
     proposals: Vec<Op>,
     /// Holders that give up on everything.
     broken: BTreeSet<NodeId>,
+    /// What they report.
+    reason: &'static str,
     /// Holders that do nothing and are not heard of.
     away: BTreeSet<NodeId>,
 }
@@ -45,6 +47,7 @@ impl Cluster {
             notes: Vec::new(),
             proposals: Vec::new(),
             broken: BTreeSet::new(),
+            reason: "broken",
             away: BTreeSet::new(),
         };
         cluster.step(Input::BecameLeader);
@@ -106,7 +109,7 @@ impl Cluster {
                 let there = state.members().get(node).is_some_and(|member| member.is_present());
                 let open = replica.state == ReplicaState::Assigned && !self.away.contains(node);
                 let state = if self.broken.contains(node) {
-                    ReplicaState::Failed { reason: "broken".into() }
+                    ReplicaState::failed(self.reason)
                 } else {
                     ReplicaState::Pinned
                 };
@@ -300,23 +303,25 @@ fn a_retry_is_kept_when_a_member_returns_during_the_wait() {
 }
 
 #[test]
-fn a_long_wait_for_a_retry_is_cut_short_when_a_member_gains_space() {
-    let mut cluster = five_workers();
+fn a_long_wait_is_cut_short_when_a_holder_that_was_full_gains_space() {
     let with_free = |cluster: &mut Cluster, max_bytes| {
         let usage = (1..=6).map(|it| (NodeId(it), Usage { max_bytes, ..Usage::default() }));
-        cluster.planner.tell_usage(usage.collect());
+        cluster.planner.tell_usage(cluster.now_ms, usage.collect());
         cluster.step(Input::Tick);
         cluster.pass(Config::default().retry_ms);
         cluster.live(1)
     };
-    with_free(&mut cluster, 1 << 30);
-    with_free(&mut cluster, 8 << 20);
-    cluster.broken = (1..=6).map(NodeId).collect();
-    cluster.set_liveness(2, Liveness::Lost);
-    cluster.pass(5_400_000);
-    cluster.broken.clear();
-    assert_eq!(with_free(&mut cluster, 9 << 20), 1, "a small gain changes nothing");
-    assert_eq!(with_free(&mut cluster, 1 << 30), 2);
+    for (reason, live) in [(ReplicaState::NOT_STORED, 2), ("not found", 1)] {
+        let mut cluster = Cluster { reason, ..five_workers() };
+        with_free(&mut cluster, 1 << 30);
+        with_free(&mut cluster, 8 << 20);
+        cluster.broken = (1..=6).map(NodeId).collect();
+        cluster.set_liveness(2, Liveness::Lost);
+        cluster.pass(5_400_000);
+        cluster.broken.clear();
+        assert_eq!(with_free(&mut cluster, 9 << 20), 1, "a small gain changes nothing");
+        assert_eq!(with_free(&mut cluster, 1 << 30), live, "{reason}");
+    }
 }
 
 #[test]
