@@ -31,6 +31,7 @@ mod copies;
 mod mass_loss;
 mod messages;
 mod plan;
+mod retries;
 
 use agenda::{Agenda, Ranked, Scans};
 pub use concern::{Concern, Concerns};
@@ -38,6 +39,7 @@ use copies::Copies;
 pub use mass_loss::{MassLoss, MassLossPolicy};
 pub use messages::{Config, Effect, Input, Note, Status};
 use plan::{Effort, Plan, Urgency, When};
+use retries::Retries;
 
 /// Pins looked at in one step.
 pub const SCAN_SLICE: usize = 512;
@@ -46,30 +48,13 @@ pub const PROPOSED_MAX: usize = 256;
 /// Effects of one step: two notes for every pin looked at, two effects for every repair, a note for every proposal
 /// that is late, and the rest.
 pub const EFFECTS_MAX: usize = 2 * SCAN_SLICE + 5 * PROPOSED_MAX + 8;
-/// Pins with a back-off that is remembered.
-const RETRIES_MAX: usize = 65_536;
 /// Pins that are counted in [`Status::replacing`].
 const REPLACING_MAX: usize = 65_536;
-/// Free space that grows by a quarter, and by this much, may fit replicas that did not fit before.
-const GAIN_BYTES_MIN: u64 = 1 << 20;
 
 #[derive(Clone, Copy)]
 struct Proposed {
     revision: u64,
     deadline_ms: u64,
-}
-
-#[derive(Clone, Copy)]
-struct Retry {
-    attempts: u32,
-    since_ms: u64,
-    due_ms: u64,
-}
-
-/// When a member last gained free space, and the least that it has had since.
-struct Space {
-    gained_ms: u64,
-    least_bytes: u64,
 }
 
 /// Why a pin is looked at.
@@ -96,7 +81,7 @@ pub struct Planner {
     repairing: BTreeMap<Cid, (u64, Urgency)>,
     /// See [`Status::replacing`].
     replacing: BTreeSet<Cid>,
-    retries: BTreeMap<Cid, Retry>,
+    retries: Retries,
     concerns: Concerns,
     paused: Option<MassLoss>,
     leaving: BTreeSet<NodeId>,
@@ -106,7 +91,6 @@ pub struct Planner {
     away: BTreeSet<NodeId>,
     /// What members have reported of their stores.
     usage: BTreeMap<NodeId, Usage>,
-    spaces: BTreeMap<NodeId, Space>,
     /// Members whose removal was proposed, until when an answer is awaited.
     removing: BTreeMap<NodeId, u64>,
     /// The end that was proposed to be carried out, and when it is proposed again if it is still to come.
@@ -217,13 +201,8 @@ impl Planner {
     /// What members have reported of their stores. Returns whether one has gained space, which calls for a step.
     pub fn tell_usage(&mut self, now_ms: u64, usage: BTreeMap<NodeId, Usage>) -> bool {
         let mut has_gained = false;
-        for (node, Usage { used_bytes, max_bytes, .. }) in &usage {
-            let free = max_bytes.saturating_sub(*used_bytes);
-            let space =
-                self.spaces.entry(*node).or_insert(Space { least_bytes: free, gained_ms: 0 });
-            space.least_bytes = space.least_bytes.min(free);
-            if free - space.least_bytes >= GAIN_BYTES_MIN.max(space.least_bytes / 4) {
-                *space = Space { least_bytes: free, gained_ms: now_ms };
+        for (node, usage) in &usage {
+            if self.retries.tell_usage(now_ms, *node, usage) {
                 self.scans.request_member(*node);
                 has_gained = true;
             }
@@ -264,7 +243,7 @@ impl Planner {
     fn note_member(&mut self, node: NodeId, state: &ClusterState) {
         let member = state.members().get(&node);
         if member.is_none() {
-            self.spaces.remove(&node);
+            self.retries.forget_member(node);
         }
         if is_leaving(state, node) {
             if self.leaving.insert(node) {
@@ -347,7 +326,7 @@ impl Planner {
             self.clear_concern(cid, out);
         }
         // It has failed everywhere, so its origin does not have it either.
-        let is_dead = self.retries.contains_key(cid) && !copies.has_live();
+        let is_dead = self.retries.contains(cid) && !copies.has_live();
         match (copies.urgency(&pin).map(|it| if is_dead { Urgency::NO_SOURCE } else { it }), seen) {
             (Some(urgency), Seen::ByItself) => self.repairs.insert(cid, urgency),
             (Some(urgency), Seen::InPass) => self.repairs.insert_found(cid, urgency),
@@ -429,7 +408,7 @@ impl Planner {
             || self.tidies.contains(cid)
             || self.proposed.contains_key(cid)
             || self.repairing.contains_key(cid)
-            || self.retries.contains_key(cid)
+            || self.retries.contains(cid)
     }
 
     fn repair(&mut self, now_ms: u64, state: &ClusterState, out: &mut Vec<Effect>) {
@@ -466,12 +445,12 @@ impl Planner {
         out: &mut Vec<Effect>,
     ) {
         let cid = &pin.spec.cid;
-        self.shorten_wait(pin);
-        let due = self.retries.get(cid).is_some_and(|retry| retry.due_ms <= now_ms);
+        let due = self.retries.check_due(now_ms, pin, &self.config);
         let effort = if due { Effort::Again } else { Effort::First };
         let plan = Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
         if plan.exhausted {
-            self.back_off(now_ms, cid);
+            // Also during a wait: the agenda keeps only a pin's earliest time, which may have been another one.
+            self.agenda.put(cid, self.retries.back_off(now_ms, cid, &self.config));
         }
         // A lost shard is rebuilt. Health shows when too many are.
         if let Some(concern) =
@@ -487,35 +466,8 @@ impl Planner {
         self.propose(now_ms, state, pin, plan, out);
     }
 
-    /// If a holder that could not store the pin has gained space, the wait is as after a first failure. It is not skipped,
-    /// because the space may be that of the failed attempt.
-    fn shorten_wait(&mut self, pin: &Pin) {
-        let Some(retry) = self.retries.get_mut(&pin.spec.cid) else { return };
-        let full = pin.replicas.iter().filter(|(_, replica)| replica.state.is_store_failure());
-        let gains = full.filter_map(|(node, _)| Some(self.spaces.get(node)?.gained_ms));
-        if let Some(gained_ms) = gains.filter(|it| *it >= retry.since_ms).min() {
-            retry.due_ms = retry.due_ms.min(gained_ms.saturating_add(self.config.retry_ms));
-        }
-    }
-
     fn when(&self, now_ms: u64, effort: Effort) -> When<'_> {
         When { effort, now_ms, settle_ms: self.config.trim_settle_ms, away: &self.away }
-    }
-
-    fn back_off(&mut self, now_ms: u64, cid: &Cid) {
-        let retry = self.retries.get(cid).copied();
-        if let Some(retry) = retry.filter(|retry| retry.due_ms > now_ms) {
-            // The agenda keeps only a pin's earliest time, which may have been another one.
-            return self.agenda.put(cid, retry.due_ms);
-        }
-        let attempts = retry.map_or(0, |retry| retry.attempts.saturating_add(1));
-        let wait_ms = self.config.retry_ms.saturating_mul(1 << attempts.min(20));
-        let due_ms = now_ms.saturating_add(wait_ms.min(self.config.retry_ms_max));
-        if self.retries.len() >= RETRIES_MAX {
-            self.retries.pop_last();
-        }
-        self.retries.insert(cid.clone(), Retry { attempts, since_ms: now_ms, due_ms });
-        self.agenda.put(cid, due_ms);
     }
 
     fn tidy(&mut self, now_ms: u64, state: &ClusterState, out: &mut Vec<Effect>) {
