@@ -28,6 +28,8 @@ ipfshttpclient 0.8.0a2 __init__.py
 aioipfs 0.7.1 __init__.py
 "
 kubo_module_version=v0.42.0
+# The version of it that Kubo and ipfs-cluster name does not build with Go 1.27.
+swiss_module=github.com/cockroachdb/swiss@v0.0.0-20260820225851-333444432258
 
 # For these sets of npm packages, the script prints their node_modules directory.
 package_sets='helia storacha kubo-rpc-client'
@@ -71,7 +73,7 @@ go_build() ( # DIRECTORY MODULE VERSION
   cd "$1.tmp" &&
     printf '//go:build tools\n\npackage tools\n\nimport _ "%s"\n' "$2/cmd/$binary" >tools.go &&
     go mod init wrapper &&
-    go mod edit -require "$2@$3" &&
+    go mod edit -require "$2@$3" -require "$swiss_module" &&
     GOFLAGS=-mod=mod go build -o "$1/$file" "$2/cmd/$binary"
 )
 
