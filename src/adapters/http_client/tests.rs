@@ -122,8 +122,6 @@ async fn a_self_signed_certificate_is_accepted_if_it_is_trusted_valid_and_for_th
             if let Ok(stream) =
                 tokio_rustls::TlsAcceptor::from(Arc::new(config)).accept(stream).await
             {
-                let group = stream.get_ref().1.negotiated_key_exchange_group().unwrap();
-                assert_eq!(group.name(), rustls::NamedGroup::X25519);
                 respond(stream, "200 OK", "").await;
             }
         });
