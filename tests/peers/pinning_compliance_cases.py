@@ -24,7 +24,8 @@ def run_guarded(directory, allowed_address, *arguments):
     log = directory / "network.log"
     log.touch()
     environment = {"PATH": os.environ["PATH"], "ALLOWED_ADDRESS": allowed_address, "NETWORK_LOG": str(log)}
-    command = ["node", "--require", Path(__file__).with_name("pinning_guard.cjs"), *arguments]
+    preloads = [f"--require={Path(__file__).with_name(name)}" for name in ("pinning_guard.cjs", "pinning_util.cjs")]
+    command = ["node", *preloads, *arguments]
     result = subprocess.run(
         command, cwd=directory, env=environment, capture_output=True, timeout=SUITE_TIMEOUT_SECONDS, check=False
     )
