@@ -170,7 +170,7 @@ impl Planner {
         if self.paused.is_some() || !only_pins {
             self.judge_losses(state, out);
         }
-        self.pass_deadlines(now_ms, out);
+        self.pass_deadlines(now_ms, state, out);
         self.scan(now_ms, state, out);
         self.repair(now_ms, state, out);
         self.tidy(now_ms, state, out);
@@ -200,12 +200,12 @@ impl Planner {
 
     /// What members have reported of their stores. Returns whether one has gained space, which calls for a step.
     pub fn tell_usage(&mut self, now_ms: u64, usage: BTreeMap<NodeId, Usage>) -> bool {
-        let mut has_gained = false;
-        for (node, usage) in &usage {
-            if self.retries.tell_usage(now_ms, *node, usage) {
-                self.scans.request_member(*node);
-                has_gained = true;
-            }
+        let gains = usage.iter().filter(|(node, it)| self.retries.tell_usage(**node, it));
+        let has_gained = gains.count() > 0;
+        if has_gained {
+            // Not at once, because the space may be that of the failed attempt.
+            let due_ms = now_ms.saturating_add(self.config.retry_ms);
+            self.retries.shorten(due_ms).for_each(|cid| self.agenda.put(cid, due_ms));
         }
         self.usage = usage;
         has_gained
@@ -354,7 +354,7 @@ impl Planner {
         }
     }
 
-    fn pass_deadlines(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
+    fn pass_deadlines(&mut self, now_ms: u64, state: &ClusterState, out: &mut Vec<Effect>) {
         let late = |(cid, proposed): (&Cid, &Proposed)| {
             (proposed.deadline_ms <= now_ms).then(|| cid.clone())
         };
@@ -368,6 +368,7 @@ impl Planner {
         self.removing.retain(|_, deadline_ms| *deadline_ms > now_ms);
         if self.rescan_at_ms <= now_ms {
             self.is_regular = !self.scans.is_running();
+            self.retries.rescan_index = state.index();
             self.rescan_at_ms = now_ms.saturating_add(self.config.rescan_ms);
             self.look_at_all();
         } else if !self.scans.is_running()
@@ -445,12 +446,11 @@ impl Planner {
         out: &mut Vec<Effect>,
     ) {
         let cid = &pin.spec.cid;
-        let due = self.retries.check_due(now_ms, pin, &self.config);
-        let effort = if due { Effort::Again } else { Effort::First };
+        let effort = if self.retries.is_due(now_ms, pin) { Effort::Again } else { Effort::First };
         let plan = Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
         if plan.exhausted {
             // Also during a wait: the agenda keeps only a pin's earliest time, which may have been another one.
-            self.agenda.put(cid, self.retries.back_off(now_ms, cid, &self.config));
+            self.agenda.put(cid, self.retries.back_off(now_ms, pin, &self.config));
         }
         // A lost shard is rebuilt. Health shows when too many are.
         if let Some(concern) =

@@ -4,30 +4,28 @@ use std::collections::BTreeMap;
 
 use super::Config;
 use crate::id::{Cid, NodeId};
-use crate::pin::Pin;
+use crate::pin::{Pin, Replica, ReplicaState};
 use crate::proto::Usage;
 
 /// Pins with a back-off that is remembered.
-const RETRIES_MAX: usize = 65_536;
+pub(super) const RETRIES_MAX: usize = 65_536;
 /// Free space that grows by a quarter, and by this much, may fit replicas that did not fit before.
 const GAIN_BYTES_MIN: u64 = 1 << 20;
 
 struct Retry {
     attempts: u32,
-    since_ms: u64,
     due_ms: u64,
-}
-
-/// When a member last gained free space, and the least that it has had since.
-struct Space {
-    gained_ms: u64,
-    least_bytes: u64,
+    /// A holder could not store it.
+    needs_space: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Retries {
     by_pin: BTreeMap<Cid, Retry>,
-    spaces: BTreeMap<NodeId, Space>,
+    /// The least free space that each member has had since it last gained some.
+    least_free_bytes: BTreeMap<NodeId, u64>,
+    /// The log index at the last regular scan. Pins beyond [`RETRIES_MAX`] are tried once in each.
+    pub(super) rescan_index: u64,
 }
 
 impl Retries {
@@ -44,45 +42,58 @@ impl Retries {
     }
 
     pub(super) fn forget_member(&mut self, node: NodeId) {
-        self.spaces.remove(&node);
+        self.least_free_bytes.remove(&node);
     }
 
     /// Returns whether the member has gained space.
-    pub(super) fn tell_usage(&mut self, now_ms: u64, node: NodeId, usage: &Usage) -> bool {
+    pub(super) fn tell_usage(&mut self, node: NodeId, usage: &Usage) -> bool {
         let free = usage.max_bytes.saturating_sub(usage.used_bytes);
-        let space = self.spaces.entry(node).or_insert(Space { gained_ms: 0, least_bytes: free });
-        space.least_bytes = space.least_bytes.min(free);
-        let has_gained = free - space.least_bytes >= GAIN_BYTES_MIN.max(space.least_bytes / 4);
-        if has_gained {
-            *space = Space { gained_ms: now_ms, least_bytes: free };
+        let least = self.least_free_bytes.entry(node).or_insert(free);
+        let has_gained = free.saturating_sub(*least) >= GAIN_BYTES_MIN.max(*least / 4);
+        if has_gained || free < *least {
+            *least = free;
         }
         has_gained
     }
 
-    /// Whether the pin's wait is over. If a holder that could not store it has gained space, the wait is shortened to that
-    /// after a first failure. It is not skipped, because the space may be that of the failed attempt.
-    pub(super) fn check_due(&mut self, now_ms: u64, pin: &Pin, config: &Config) -> bool {
-        let Some(retry) = self.by_pin.get_mut(&pin.spec.cid) else { return false };
-        let full = pin.replicas.iter().filter(|(_, replica)| replica.state.is_store_failure());
-        let gains = full.filter_map(|(node, _)| Some(self.spaces.get(node)?.gained_ms));
-        if let Some(gained_ms) = gains.filter(|it| *it >= retry.since_ms).min() {
-            retry.due_ms = retry.due_ms.min(gained_ms.saturating_add(config.retry_ms));
+    /// Ends the waits of the pins that need space by `due_ms`, and yields those that were longer.
+    pub(super) fn shorten(&mut self, due_ms: u64) -> impl Iterator<Item = &Cid> {
+        let longer =
+            self.by_pin.iter_mut().filter(move |(_, it)| it.needs_space && it.due_ms > due_ms);
+        longer.map(move |(cid, retry)| {
+            retry.due_ms = due_ms;
+            cid
+        })
+    }
+
+    pub(super) fn is_due(&self, now_ms: u64, pin: &Pin) -> bool {
+        let has_failed = |it: &Replica| matches!(it.state, ReplicaState::Failed { .. });
+        match self.by_pin.get(&pin.spec.cid) {
+            Some(retry) => retry.due_ms <= now_ms,
+            None => {
+                self.by_pin.len() >= RETRIES_MAX
+                    && pin.revision <= self.rescan_index
+                    && pin.replicas.values().any(has_failed)
+            }
         }
-        retry.due_ms <= now_ms
     }
 
     /// Begins the next wait unless one is running, and returns its end.
-    pub(super) fn back_off(&mut self, now_ms: u64, cid: &Cid, config: &Config) -> u64 {
-        let attempts = match self.by_pin.get(cid) {
-            Some(retry) if retry.due_ms > now_ms => return retry.due_ms,
-            retry => retry.map_or(0, |retry| retry.attempts.saturating_add(1)),
+    pub(super) fn back_off(&mut self, now_ms: u64, pin: &Pin, config: &Config) -> u64 {
+        let needs_space = pin.replicas.values().any(|it| it.state.is_store_failure());
+        let is_full = self.by_pin.len() >= RETRIES_MAX;
+        let attempts = match self.by_pin.get_mut(&pin.spec.cid) {
+            Some(retry) if retry.due_ms > now_ms => {
+                retry.needs_space |= needs_space;
+                return retry.due_ms;
+            }
+            Some(retry) => retry.attempts.saturating_add(1),
+            None if is_full => return now_ms.saturating_add(config.retry_ms_max),
+            None => 0,
         };
         let wait_ms = config.retry_ms.saturating_mul(1 << attempts.min(20));
         let due_ms = now_ms.saturating_add(wait_ms.min(config.retry_ms_max));
-        if self.by_pin.len() >= RETRIES_MAX {
-            self.by_pin.pop_last();
-        }
-        self.by_pin.insert(cid.clone(), Retry { attempts, since_ms: now_ms, due_ms });
+        self.by_pin.insert(pin.spec.cid.clone(), Retry { attempts, due_ms, needs_space });
         due_ms
     }
 }

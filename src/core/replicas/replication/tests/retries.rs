@@ -1,6 +1,7 @@
 //! Pins that fail on every member.
 
 use super::*;
+use crate::replicas::replication::retries::RETRIES_MAX;
 
 #[test]
 fn a_pin_that_fails_everywhere_is_a_visible_state_and_is_retried_more_and_more_slowly() {
@@ -63,6 +64,43 @@ fn a_long_wait_is_cut_short_when_a_holder_that_was_full_gains_space() {
         assert_eq!(with_free(&mut cluster, 9 << 20), 1, "a small gain changes nothing");
         assert_eq!(with_free(&mut cluster, 1 << 30), live, "{reason}");
     }
+}
+
+#[test]
+fn space_on_a_member_that_the_pin_does_not_list_cuts_its_wait_short() {
+    let mut world = World::with_workers(10);
+    world.pin(1, (1, 1), &[2]);
+    let broken = (1..=11).map(NodeId).collect();
+    let mut cluster = Cluster { broken, reason: ReplicaState::NOT_STORED, ..Cluster::of(world) };
+    cluster.pass(5_400_000);
+    let other = (2..=11).map(NodeId).find(|it| !cluster.pin(1).replicas.contains_key(it)).unwrap();
+    cluster.broken.clear();
+    for max_bytes in [0, 1 << 30] {
+        let usage = BTreeMap::from([(other, Usage { max_bytes, ..Usage::default() })]);
+        cluster.planner.tell_usage(cluster.now_ms, usage);
+    }
+    assert!(cluster.planner.status().scanned, "a scan would hold up repairs");
+    cluster.step(Input::Tick);
+    cluster.pass(Config::default().retry_ms);
+    assert_eq!(cluster.live(1), 1);
+}
+
+#[test]
+fn a_pin_whose_wait_does_not_fit_in_memory_is_tried_once_in_each_regular_scan() {
+    let (mut cluster, config) = (five_workers(), Config::default());
+    let mut other = cluster.pin(1);
+    for n in 0..RETRIES_MAX as u64 {
+        other.spec.cid = cid(10 + n);
+        cluster.planner.retries.back_off(cluster.now_ms, &other, &config);
+    }
+    cluster.broken = (1..=6).map(NodeId).collect();
+    cluster.commit(Op::Pin { spec: pin_spec(2, 1, 2), holders: vec![NodeId(4), NodeId(5)] });
+    cluster.pass(config.rescan_ms);
+    cluster.broken.clear();
+    cluster.pass(config.rescan_ms - 1);
+    assert_eq!(cluster.live(2), 0);
+    cluster.pass(1);
+    assert_eq!(cluster.live(2), 2);
 }
 
 #[test]
