@@ -30,6 +30,7 @@ use ipfs_kit_parts::{Group, Rebuild};
 use tokio::time::Instant;
 
 use crate::Layouts;
+use crate::shards::from_any_member;
 
 /// A page ends with the first entry after this long.
 const PAGE_TIME: Duration = Duration::from_secs(5);
@@ -66,9 +67,9 @@ fn invalid(error: &dyn std::error::Error) -> Failure {
 
 /// The blocks of lost shards that can still be read. One beyond the end of the other lost shards needs fewer holders.
 fn rebuildable(group: &Group, parts: &[PartHolders]) -> BTreeSet<BlockKey> {
-    let lost = group.parts().iter().zip(parts).filter(|(_, it)| !it.is_readable);
+    let lost = group.parts().iter().zip(parts).filter(|(_, it)| !it.is_held);
     let has_plan =
-        |cid: &Cid| Rebuild::plan(group, cid, &[], |shard, _| parts[shard].is_readable).is_ok();
+        |cid: &Cid| Rebuild::plan(group, cid, &[], |shard, _| parts[shard].is_held).is_ok();
     let blocks = lost.flat_map(|(part, _)| part.entries()).map(|it| it.cid);
     blocks.filter(has_plan).map(|cid| BlockKey::of(&cid)).collect()
 }
@@ -87,10 +88,14 @@ impl Search<'_> {
             })?;
             for (((cid, dag_bytes), key), places) in links.iter().zip(&cids).zip(&located.blocks) {
                 let mut is_readable = identity_data(cid).is_some() || self.held_root == Some(*cid);
+                // The master cannot locate the blocks of a group whose lists it lacks. Readers then ask every member.
+                if !is_readable && places.is_empty() {
+                    is_readable = from_any_member(&self.service.ctx, &[], *key).await.is_some();
+                }
                 for PartPlace(group, shard, _) in places {
                     let parts = located.groups.get(*group as usize).map_or(&[][..], Vec::as_slice);
                     is_readable = is_readable
-                        || parts.get(usize::from(*shard)).is_some_and(|it| it.is_readable)
+                        || parts.get(usize::from(*shard)).is_some_and(|it| it.is_held)
                         || self.can_rebuild(key, parts).await;
                 }
                 let is_leaf = Codec::of(cid) == Some(Codec::Raw)
@@ -158,11 +163,17 @@ impl Search<'_> {
             match cursor.step().map_err(|it| invalid(&it))? {
                 Step::Data(entry) => entries
                     .extend(entry.cid.map(|cid| (name::text(&entry.name), (cid, entry.tsize)))),
-                Step::Need(cids) if self.find(&[(cids[0], None)]).await? == [Found::Lost] => {
-                    return Ok(Some(entries).filter(|it| !it.is_empty()));
-                }
                 Step::Need(cids) => {
-                    cursor.provide(cids[0], self.read(cids[0]).await?).map_err(|it| invalid(&it))?
+                    let found =
+                        self.find(&Vec::from_iter(cids.iter().map(|it| (*it, None)))).await?;
+                    if found[0] == Found::Lost {
+                        return Ok(Some(entries).filter(|it| !it.is_empty()));
+                    }
+                    let readable = cids.into_iter().zip(found).filter(|it| it.1 != Found::Lost);
+                    let blocks = self.blocks.find(readable.map(|it| it.0).collect()).await;
+                    for (cid, block) in blocks.map_err(|error| read_failure(&error))? {
+                        cursor.provide(cid, block).map_err(|it| invalid(&it))?;
+                    }
                 }
                 Step::Done => break,
             }
@@ -174,8 +185,12 @@ impl Search<'_> {
     async fn page(&self, root: Cid, from: &[u64]) -> Result<DamagePage, Failure> {
         let found = self.find(&[(root, None)]).await?[0];
         let mut stack = vec![(Vec::new(), root.to_string(), root, Work::Check(found))];
-        let (mut page, until) = (DamagePage::default(), Instant::now() + PAGE_TIME);
+        let (mut page, mut until) = (DamagePage::default(), Instant::now() + PAGE_TIME);
         while let Some((position, path, cid, work)) = stack.pop() {
+            if *position == *from && matches!(work, Work::Check(_)) {
+                // Listing up to here may have taken all the time.
+                until = Instant::now() + PAGE_TIME;
+            }
             let is_full = page.items.len() >= PAGE_MAX || Instant::now() >= until;
             let is_damaged = match work {
                 Work::Check(_) if is_full && *position > *from => {

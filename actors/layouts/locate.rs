@@ -48,7 +48,9 @@ pub(crate) fn holders_of(
         let mut holders =
             Vec::from_iter(replicas.keys().copied().filter(|node| state.is_up(*node, judged_away)));
         holders.sort_by_key(|node| replicas[node].state != ReplicaState::Pinned);
-        PartHolders { list: list.clone(), holders, is_readable: state.is_readable(list, away) }
+        let is_held = !state.live_holders(list, away).is_empty();
+        let is_readable = state.is_readable(list, away);
+        PartHolders { list: list.clone(), holders, is_readable, is_held }
     };
     lists.iter().map(of_part).collect()
 }

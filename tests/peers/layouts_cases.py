@@ -146,33 +146,43 @@ def lost_shards_are_rebuilt(network):
 def a_damaged_pin_names_its_files(network):
     cluster, tree = Cluster(network, 4, 32 * MIB, timeout="1s"), small_files(network)
     (tree / "large").write_bytes(os.urandom(8 * MIB))
-    # The last of these lies beyond the end of the other data shard, so the parity alone gives it.
-    (odd := network.path()).mkdir()
-    for name in "abc":
-        (odd / name).write_bytes(os.urandom(4096))
-    master, sample, partly = cluster.master, ["large", *(f"0/{number}" for number in range(3))], 0
-    for profile, root, names in (
+    # The last file of each lies beyond the end of the other data shard, so the parity alone gives it. There are several,
+    # so that some lose a list while enough shards remain.
+    odd = [network.path() for _ in range(6)]
+    for root, name in itertools.product(odd, "abc"):
+        root.mkdir(exist_ok=True)
+        (root / name).write_bytes(os.urandom(4096))
+    master, sample, counts = cluster.master, ["large", *(f"0/{number}" for number in range(3))], []
+
+    def check(cid, names):
+        damaged = [it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)]
+        for path in (f"{cid}/{name}" for name in names):
+            is_named = any(f"{path}/".startswith(f"{it}/") for it in damaged)
+            assert is_named == (master.run("cat", path, check=False) is None), (path, damaged[:9])
+        assert (cid in damaged) == (master.run("block", "get", cid, check=False) is None), damaged[:9]
+        assert len(set(damaged)) == len(damaged)
+        return len(damaged)
+
+    for profile, roots, names in (
         ("unixfs-v1-2025", odd, "abc"),
-        ("unixfs-v0-2015", tree, sample),
-        ("unixfs-v1-2025", tree, sample),
+        ("unixfs-v0-2015", [tree], sample),
+        ("unixfs-v1-2025", [tree], sample),
     ):
-        cid = master.add(root, "--erasure", "2+1", "--profile", profile)
+        cids = [master.add(root, "--erasure", "2+1", "--profile", profile) for root in roots]
         cluster.stored_bytes()
-        assert master.json("pin", "damage", cid) == []
+        assert master.json("pin", "damage", cids[0]) == []
         for pair in itertools.combinations(cluster.workers, 2):
-            with cluster.without(*pair):
-                wait_for("both are away", lambda: cluster.away() == 2)
-                damaged = [
-                    it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)
-                ]
-                for path in (f"{cid}/{name}" for name in names):
-                    is_named = any(f"{path}/".startswith(f"{it}/") for it in damaged)
-                    assert is_named == (master.run("cat", path, check=False) is None), (path, damaged[:9])
-                assert (cid in damaged) == (master.run("block", "get", cid, check=False) is None), damaged[:9]
-                assert len(set(damaged)) == len(damaged)
-                partly += len(damaged) > 1
-        master.run("pin", "rm", cid)
-    assert partly
+            with cluster.without(*pair), ThreadPoolExecutor(len(cids)) as pool:
+                for restarts in False, True:
+                    if restarts:
+                        # It then cannot locate the blocks of a group that has lost a list.
+                        master.kill()
+                        wait_for("the master is back", master.up().has_joined)
+                    wait_for("both are away", lambda: cluster.away() == 2)
+                    counts += pool.map(check, cids, itertools.repeat(names))
+        for cid in cids:
+            master.run("pin", "rm", cid)
+    assert max(counts) > 1
 
 
 def what_fits_no_worker_is_spread(network):

@@ -273,6 +273,9 @@ pub struct PartHolders {
     pub holders: Vec<NodeId>,
     /// Whether one of them has it, or it can be rebuilt.
     pub is_readable: bool,
+    /// Whether one of them has it.
+    #[serde(default)]
+    pub is_held: bool,
 }
 
 /// Asks which files of a pin cannot be read.

@@ -31,7 +31,8 @@ impl ClusterState {
         self.layouts.coded_group(part).is_some_and(|group| group.len() > 1)
     }
 
-    fn live_holders(&self, part: &Cid, away: &BTreeSet<NodeId>) -> Vec<NodeId> {
+    /// The members that are up and have all of a part.
+    pub fn live_holders(&self, part: &Cid, away: &BTreeSet<NodeId>) -> Vec<NodeId> {
         let pin = self.pins.get(part).map(SharedPin::read);
         pin.iter().flat_map(|it| it.pinned_on()).filter(|node| self.is_up(*node, away)).collect()
     }
