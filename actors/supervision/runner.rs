@@ -219,7 +219,7 @@ fn record(node: &Arc<Node>, exit: &Exit, in_flight: Option<&'static str>) {
 
 /// Without test verbs nothing is ever injected.
 #[cfg(not(any(test, feature = "chaos")))]
-type Injection = std::convert::Infallible;
+type Injection = ();
 
 #[cfg(not(any(test, feature = "chaos")))]
 async fn injected(_node: &Arc<Node>) -> Injection {
@@ -227,6 +227,6 @@ async fn injected(_node: &Arc<Node>) -> Injection {
 }
 
 #[cfg(not(any(test, feature = "chaos")))]
-fn inject(never: Injection, _: &Arc<Node>, _: &mut dyn Body) -> Option<Exit> {
-    match never {}
+fn inject((): Injection, _: &Arc<Node>, _: &mut dyn Body) -> Option<Exit> {
+    None
 }
