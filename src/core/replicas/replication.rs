@@ -326,7 +326,7 @@ impl Planner {
             self.clear_concern(cid, out);
         }
         // It has failed everywhere, so its origin does not have it either.
-        let is_dead = self.retries.contains(cid) && !copies.has_live();
+        let is_dead = self.retries.is_waiting(&pin) && !copies.has_live();
         match (copies.urgency(&pin).map(|it| if is_dead { Urgency::NO_SOURCE } else { it }), seen) {
             (Some(urgency), Seen::ByItself) => self.repairs.insert(cid, urgency),
             (Some(urgency), Seen::InPass) => self.repairs.insert_found(cid, urgency),

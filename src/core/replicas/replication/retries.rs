@@ -66,15 +66,17 @@ impl Retries {
         })
     }
 
-    pub(super) fn is_due(&self, now_ms: u64, pin: &Pin) -> bool {
+    /// Whether it waits for a retry. Beyond [`RETRIES_MAX`], every pin with a failed replica does.
+    pub(super) fn is_waiting(&self, pin: &Pin) -> bool {
         let has_failed = |it: &Replica| matches!(it.state, ReplicaState::Failed { .. });
+        self.contains(&pin.spec.cid)
+            || self.by_pin.len() >= RETRIES_MAX && pin.replicas.values().any(has_failed)
+    }
+
+    pub(super) fn is_due(&self, now_ms: u64, pin: &Pin) -> bool {
         match self.by_pin.get(&pin.spec.cid) {
             Some(retry) => retry.due_ms <= now_ms,
-            None => {
-                self.by_pin.len() >= RETRIES_MAX
-                    && pin.revision <= self.rescan_index
-                    && pin.replicas.values().any(has_failed)
-            }
+            None => self.is_waiting(pin) && pin.revision <= self.rescan_index,
         }
     }
 

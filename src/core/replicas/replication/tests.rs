@@ -134,6 +134,15 @@ impl Cluster {
         self.now_ms = end_ms;
     }
 
+    /// Leaves the planner no room to remember another wait.
+    fn fill_retries(&mut self) {
+        let mut other = self.pin(1);
+        for n in 0..super::retries::RETRIES_MAX as u64 {
+            other.spec.cid = cid(1_000 + n);
+            self.planner.retries.back_off(self.now_ms, &other, &Config::default());
+        }
+    }
+
     fn pin(&self, n: u64) -> Pin {
         self.world.state.pins()[&cid(n)].read()
     }

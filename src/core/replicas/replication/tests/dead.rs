@@ -5,8 +5,11 @@ use crate::pin::{PinSpec, ReplicaReport};
 
 #[test]
 fn their_retries_take_no_slot_from_a_repair() {
-    for origin in [None, Some(NodeId(1))] {
-        let mut cluster = five_workers();
+    for (origin, overflows) in [(None, false), (Some(NodeId(1)), false), (Some(NodeId(1)), true)] {
+        let (mut cluster, config) = (five_workers(), Config::default());
+        if overflows {
+            cluster.fill_retries();
+        }
         cluster.broken = (1..=6).map(NodeId).collect();
         for n in 10..90 {
             let spec = PinSpec { origin, ..pin_spec(n, 1, 1) };
@@ -15,7 +18,7 @@ fn their_retries_take_no_slot_from_a_repair() {
         cluster.settle();
         // From now on their fetches hang.
         cluster.away = cluster.broken.clone();
-        cluster.pass(Config::default().retry_ms);
+        cluster.pass(if overflows { config.rescan_ms } else { config.retry_ms });
         let Status { repairing, is_copying, .. } = cluster.planner.status();
         assert_eq!((repairing, is_copying), (64, false));
         let items = vec![ReplicaReport {

@@ -1,7 +1,6 @@
 //! Pins that fail on every member.
 
 use super::*;
-use crate::replicas::replication::retries::RETRIES_MAX;
 
 #[test]
 fn a_pin_that_fails_everywhere_is_a_visible_state_and_is_retried_more_and_more_slowly() {
@@ -88,11 +87,7 @@ fn space_on_a_member_that_the_pin_does_not_list_cuts_its_wait_short() {
 #[test]
 fn a_pin_whose_wait_does_not_fit_in_memory_is_tried_once_in_each_regular_scan() {
     let (mut cluster, config) = (five_workers(), Config::default());
-    let mut other = cluster.pin(1);
-    for n in 0..RETRIES_MAX as u64 {
-        other.spec.cid = cid(10 + n);
-        cluster.planner.retries.back_off(cluster.now_ms, &other, &config);
-    }
+    cluster.fill_retries();
     cluster.broken = (1..=6).map(NodeId).collect();
     cluster.commit(Op::Pin { spec: pin_spec(2, 1, 2), holders: vec![NodeId(4), NodeId(5)] });
     cluster.pass(config.rescan_ms);
