@@ -446,8 +446,10 @@ impl Planner {
         out: &mut Vec<Effect>,
     ) {
         let cid = &pin.spec.cid;
-        let effort = if self.retries.is_due(now_ms, pin) { Effort::Again } else { Effort::First };
-        let plan = Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
+        let plan =
+            |effort| Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
+        let is_due = self.retries.is_due(now_ms, pin, || plan(Effort::First).exhausted);
+        let plan = plan(if is_due { Effort::Again } else { Effort::First });
         if plan.exhausted {
             // Also during a wait: the agenda keeps only a pin's earliest time, which may have been another one.
             self.agenda.put(cid, self.retries.back_off(now_ms, pin, &self.config));

@@ -73,10 +73,11 @@ impl Retries {
             || self.by_pin.len() >= RETRIES_MAX && pin.replicas.values().any(has_failed)
     }
 
-    pub(super) fn is_due(&self, now_ms: u64, pin: &Pin) -> bool {
+    /// `is_exhausted` tells a pin without a remembered wait from one that has just failed for the first time.
+    pub(super) fn is_due(&self, now_ms: u64, pin: &Pin, is_exhausted: impl Fn() -> bool) -> bool {
         match self.by_pin.get(&pin.spec.cid) {
             Some(retry) => retry.due_ms <= now_ms,
-            None => self.is_waiting(pin) && pin.revision <= self.rescan_index,
+            None => self.is_waiting(pin) && pin.revision <= self.rescan_index && is_exhausted(),
         }
     }
 
