@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::read::Blocks;
 use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::import::EntryKind;
@@ -17,12 +19,13 @@ use ipfs_kit_content::{dag_pb, name, private};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id;
 use ipfs_kit_core::limits::{BLOCKS_PER_REQUEST_MAX, PAGE_MAX, TREE_DEPTH_MAX};
-use ipfs_kit_core::member::Liveness;
+use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::ops::{
     self, CidRequest, DamagePage, DamagedPath, Handles, PartHolders, PartPlace, PinDamageRequest,
     ReplicaInfo,
 };
 use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::remote::locator::BlockKey;
 use ipfs_kit_handlers::content::{blocks_of, read_failure};
 use ipfs_kit_handlers::{Caller, failure};
@@ -30,10 +33,11 @@ use ipfs_kit_parts::{Group, Rebuild};
 use tokio::time::Instant;
 
 use crate::Layouts;
-use crate::shards::from_any_member;
+use crate::shards::read_group;
 
 /// A page ends with the first entry after this long.
 const PAGE_TIME: Duration = Duration::from_secs(5);
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// A CID, and the size of its DAG if its parent states that.
 type Link = (Cid, Option<u64>);
@@ -86,12 +90,13 @@ impl Search<'_> {
             let located = located.ok_or_else(|| {
                 failure(Code::Unavailable, "no master has said where the blocks are".into())
             })?;
+            // The master cannot locate the blocks of a group whose lists it lacks. Readers then ask every member.
+            let unlocated = cids.iter().zip(&located.blocks).filter(|it| it.1.is_empty());
+            let stored = self.stored(&Vec::from_iter(unlocated.map(|it| *it.0))).await?;
             for (((cid, dag_bytes), key), places) in links.iter().zip(&cids).zip(&located.blocks) {
-                let mut is_readable = identity_data(cid).is_some() || self.held_root == Some(*cid);
-                // The master cannot locate the blocks of a group whose lists it lacks. Readers then ask every member.
-                if !is_readable && places.is_empty() {
-                    is_readable = from_any_member(&self.service.ctx, &[], *key).await.is_some();
-                }
+                let mut is_readable = identity_data(cid).is_some()
+                    || self.held_root == Some(*cid)
+                    || stored.contains(key);
                 for PartPlace(group, shard, _) in places {
                     let parts = located.groups.get(*group as usize).map_or(&[][..], Vec::as_slice);
                     is_readable = is_readable
@@ -110,10 +115,46 @@ impl Search<'_> {
         Ok(found)
     }
 
+    /// Those of these blocks that a master or worker that is up has in its store.
+    async fn stored(&self, cids: &[Cid]) -> Result<BTreeSet<Cid>, Failure> {
+        let (ctx, mut stored) = (&self.service.ctx, BTreeSet::new());
+        if cids.is_empty() {
+            return Ok(stored);
+        }
+        let (cluster, away) = (&ctx.cluster, ctx.away());
+        let others = ctx.view().read(|view| {
+            let up = view.members().values().filter(|it| it.is_present() && !away.contains(&it.id));
+            let others = up.filter(|it| it.spec.role != Role::Leecher && it.id != cluster.node);
+            Vec::from_iter(others.map(|it| it.id))
+        });
+        let ask = async |node| {
+            let request = Request::Have { cids: cids.iter().map(Into::into).collect() };
+            let request = cluster.members.with_token(node, request);
+            match cluster.rpc.call(node, &request, ANSWER_WITHIN).await {
+                Ok(Response::Have(has)) if has.len() == cids.len() => Ok(has),
+                _ => Err(failure(
+                    Code::Unavailable,
+                    format!("{node} has not said which blocks it has"),
+                )
+                .hint("try again once it answers or is `away`")),
+            }
+        };
+        for has in try_join_all(others.into_iter().map(ask)).await? {
+            stored.extend(cids.iter().zip(has).filter(|it| it.1).map(|it| *it.0));
+        }
+        let (blocks, all) = (ctx.blocks.clone(), cids.to_vec());
+        let here = move || Vec::from_iter(all.into_iter().filter(|cid| blocks.has(*cid)));
+        let here = work(&*ctx.executor, WorkLane::Bulk, here).await;
+        stored.extend(here.map_err(|error| failure(Code::Unavailable, with_causes(&error)))?);
+        Ok(stored)
+    }
+
     async fn can_rebuild(&self, cid: &Cid, parts: &[PartHolders]) -> bool {
         let [first, .., _] = parts else { return false };
         if !self.rebuildable.read(|known| known.contains_key(&first.list)) {
-            let blocks = self.service.group(parts).await.map(|it| rebuildable(&it, parts));
+            // Not from the readers' cache, which would hide a lost list.
+            let group = read_group(&self.service.ctx, parts).await;
+            let blocks = group.map(|it| rebuildable(&it, parts));
             self.rebuildable
                 .write(|known| known.insert(first.list.clone(), blocks.unwrap_or_default()));
         }

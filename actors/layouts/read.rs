@@ -150,7 +150,7 @@ impl Layouts {
         found
     }
 
-    pub(crate) async fn group(&self, parts: &[PartHolders]) -> Option<Group> {
+    async fn group(&self, parts: &[PartHolders]) -> Option<Group> {
         let first = &parts.first()?.list;
         let cell = self.groups.write(|groups| {
             let known =

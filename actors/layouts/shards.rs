@@ -53,9 +53,9 @@ pub(crate) async fn from_shards(
     join_all(fetches).await.into_iter().flatten().collect()
 }
 
-/// Asks these holders and this node first.
-pub(crate) async fn from_any_member(ctx: &Context, holders: &[NodeId], cid: Cid) -> Option<Block> {
-    let holders = [holders, &[ctx.cluster.node]].concat();
+/// A list is also in a part with nodes, and on its builder until that is replicated. So any member may have it.
+async fn read_list(ctx: &Context, part: &PartHolders) -> Option<Block> {
+    let (cid, holders) = (part.list.to_cid(), [&part.holders[..], &[ctx.cluster.node]].concat());
     let mut found = from_holders(ctx, &holders, vec![cid], Config::HOLDERS).await;
     if found.is_empty() {
         found = from_members(&ctx.cluster.members, &*ctx.executor, &[], &[cid], Config::READ).await;
@@ -64,12 +64,10 @@ pub(crate) async fn from_any_member(ctx: &Context, holders: &[NodeId], cid: Cid)
 }
 
 pub(crate) async fn read_group(ctx: &Context, parts: &[PartHolders]) -> Option<Group> {
-    // A list is also in a part with nodes, and on its builder until that is replicated.
-    let lists: Vec<Block> =
-        join_all(parts.iter().map(|it| from_any_member(ctx, &it.holders, it.list.to_cid())))
-            .await
-            .into_iter()
-            .collect::<Option<_>>()?;
+    let lists: Vec<Block> = join_all(parts.iter().map(|it| read_list(ctx, it)))
+        .await
+        .into_iter()
+        .collect::<Option<_>>()?;
     let group = work(&*ctx.executor, WorkLane::Compute, move || Group::read(&lists)).await.ok()?;
     group
         .inspect_err(

@@ -154,11 +154,18 @@ def a_damaged_pin_names_its_files(network):
         (root / name).write_bytes(os.urandom(4096))
     master, sample, counts = cluster.master, ["large", *(f"0/{number}" for number in range(3))], []
 
+    def restart_master():
+        master.kill()
+        wait_for("the master is back", master.up().has_joined)
+
     def check(cid, names):
-        damaged = [it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)]
+        done = master.execute("--output", "json", "pin", "damage", cid)
+        damaged = [it["path"] for it in json.loads(done.stdout)]
+        assert done.returncode == (4 if damaged else 0), done.stderr
         for path in (f"{cid}/{name}" for name in names):
             is_named = any(f"{path}/".startswith(f"{it}/") for it in damaged)
-            assert is_named == (master.run("cat", path, check=False) is None), (path, damaged[:9])
+            read = master.execute("cat", path)
+            assert is_named == (read.returncode != 0), (path, damaged[:9], read.stderr)
         assert (cid in damaged) == (master.run("block", "get", cid, check=False) is None), damaged[:9]
         assert len(set(damaged)) == len(damaged)
         return len(damaged)
@@ -168,16 +175,19 @@ def a_damaged_pin_names_its_files(network):
         ("unixfs-v0-2015", [tree], sample),
         ("unixfs-v1-2025", [tree], sample),
     ):
-        cids = [master.add(root, "--erasure", "2+1", "--profile", profile) for root in roots]
+        options = "--erasure", "2+1", "--profile", profile
+        cids = [master.add(root, *options, *(["--private"] if root in odd[::2] else [])) for root in roots]
         cluster.stored_bytes()
         assert master.json("pin", "damage", cids[0]) == []
         for pair in itertools.combinations(cluster.workers, 2):
+            # Its cache of lists would keep some lost files readable.
+            restart_master()
+            wait_for("all workers are back", lambda: cluster.away() == 0)
             with cluster.without(*pair), ThreadPoolExecutor(len(cids)) as pool:
                 for restarts in False, True:
                     if restarts:
                         # It then cannot locate the blocks of a group that has lost a list.
-                        master.kill()
-                        wait_for("the master is back", master.up().has_joined)
+                        restart_master()
                     wait_for("both are away", lambda: cluster.away() == 2)
                     counts += pool.map(check, cids, itertools.repeat(names))
         for cid in cids:
