@@ -136,7 +136,7 @@ impl Search<'_> {
                     Code::Unavailable,
                     format!("{node} has not said which blocks it has"),
                 )
-                .hint("try again once it answers or is `away`")),
+                .hint("try again once it answers or counts as away")),
             }
         };
         for has in try_join_all(others.into_iter().map(ask)).await? {
