@@ -18,6 +18,8 @@ cleanup() {
 }
 trap cleanup EXIT
 git worktree add --quiet --detach "$work/tree" "$commit"
-(cd "$work/tree" && CARGO_TARGET_DIR="$target/before" cargo build --release --locked --bin ipfs-kit)
+# A newer compiler's lints would reject the older code.
+(cd "$work/tree" && CARGO_TARGET_DIR="$target/before" RUSTFLAGS="${RUSTFLAGS:-} --cap-lints allow" \
+  cargo build --release --locked --bin ipfs-kit)
 CARGO_TARGET_DIR="$target" cargo run --release --package ipfs-kit-trials -- \
   upgrade --before "$target/before/release/ipfs-kit" --seed "$seed"
