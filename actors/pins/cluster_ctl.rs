@@ -260,7 +260,7 @@ impl Actor for ClusterCtlActor {
                 return;
             }
             let usage = free_space::usage(&actor.deps.heard);
-            let has_gained = actor.planner.tell_usage(actor.now_ms, usage);
+            let has_gained = actor.planner.tell_usage(usage);
             actor.measure(ctx);
             if actor.planner.tell_away(actor.deps.outlook.judged_away()) || has_gained {
                 actor.drive(ctx, Input::Tick);

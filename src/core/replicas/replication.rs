@@ -1,7 +1,7 @@
 //! The leader's planner: keeps every pin between its minimum and its maximum of live copies, for ever.
 //!
 //! Level-triggered: it looks at what the state says now, never at what it remembers having done, so a
-//! new leader continues by scanning. What it remembers (queues, proposals in flight, back-off) is
+//! new leader continues by scanning. Its queues and proposals in flight are
 //! bounded, and whatever does not fit is found again by the next scan.
 //!
 //! - Missing copies come first, and among them the pins with the fewest copies left.
@@ -33,7 +33,7 @@ mod messages;
 mod plan;
 mod retries;
 
-use agenda::{Agenda, Ranked, Scans};
+use agenda::{Agenda, QUEUED_MAX, Ranked, Scans};
 pub use concern::{Concern, Concerns};
 use copies::Copies;
 pub use mass_loss::{MassLoss, MassLossPolicy};
@@ -91,6 +91,8 @@ pub struct Planner {
     away: BTreeSet<NodeId>,
     /// What members have reported of their stores.
     usage: BTreeMap<NodeId, Usage>,
+    /// Whether a member has gained space since the last step.
+    has_gained_space: bool,
     /// Members whose removal was proposed, until when an answer is awaited.
     removing: BTreeMap<NodeId, u64>,
     /// The end that was proposed to be carried out, and when it is proposed again if it is still to come.
@@ -170,7 +172,7 @@ impl Planner {
         if self.paused.is_some() || !only_pins {
             self.judge_losses(state, out);
         }
-        self.pass_deadlines(now_ms, state, out);
+        self.pass_deadlines(now_ms, out);
         self.scan(now_ms, state, out);
         self.repair(now_ms, state, out);
         self.tidy(now_ms, state, out);
@@ -199,16 +201,11 @@ impl Planner {
     }
 
     /// What members have reported of their stores. Returns whether one has gained space, which calls for a step.
-    pub fn tell_usage(&mut self, now_ms: u64, usage: BTreeMap<NodeId, Usage>) -> bool {
+    pub fn tell_usage(&mut self, usage: BTreeMap<NodeId, Usage>) -> bool {
         let gains = usage.iter().filter(|(node, it)| self.retries.tell_usage(**node, it));
-        let has_gained = gains.count() > 0;
-        if has_gained {
-            // Not at once, because the space may be that of the failed attempt.
-            let due_ms = now_ms.saturating_add(self.config.retry_ms);
-            self.retries.shorten(due_ms).for_each(|cid| self.agenda.put(cid, due_ms));
-        }
+        self.has_gained_space |= gains.count() > 0;
         self.usage = usage;
-        has_gained
+        self.has_gained_space
     }
 
     /// What it is at.
@@ -326,7 +323,7 @@ impl Planner {
             self.clear_concern(cid, out);
         }
         // It has failed everywhere, so its origin does not have it either.
-        let is_dead = self.retries.is_waiting(&pin) && !copies.has_live();
+        let is_dead = self.retries.contains(cid) && !copies.has_live();
         match (copies.urgency(&pin).map(|it| if is_dead { Urgency::NO_SOURCE } else { it }), seen) {
             (Some(urgency), Seen::ByItself) => self.repairs.insert(cid, urgency),
             (Some(urgency), Seen::InPass) => self.repairs.insert_found(cid, urgency),
@@ -354,7 +351,7 @@ impl Planner {
         }
     }
 
-    fn pass_deadlines(&mut self, now_ms: u64, state: &ClusterState, out: &mut Vec<Effect>) {
+    fn pass_deadlines(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
         let late = |(cid, proposed): (&Cid, &Proposed)| {
             (proposed.deadline_ms <= now_ms).then(|| cid.clone())
         };
@@ -364,11 +361,20 @@ impl Planner {
             self.agenda.put(&cid, now_ms);
             out.push(Effect::Note(Note::Unanswered { cid }));
         }
+        if std::mem::take(&mut self.has_gained_space) {
+            // Not at once, because the space may be that of the failed attempt.
+            let due_ms = now_ms.saturating_add(self.config.retry_ms);
+            for (count, cid) in self.retries.shorten(due_ms).enumerate() {
+                // The regular scan finds the others.
+                if count < QUEUED_MAX {
+                    self.agenda.put(cid, due_ms);
+                }
+            }
+        }
         self.repairing.retain(|_, (until_ms, _)| *until_ms > now_ms);
         self.removing.retain(|_, deadline_ms| *deadline_ms > now_ms);
         if self.rescan_at_ms <= now_ms {
             self.is_regular = !self.scans.is_running();
-            self.retries.rescan_index = state.index();
             self.rescan_at_ms = now_ms.saturating_add(self.config.rescan_ms);
             self.look_at_all();
         } else if !self.scans.is_running()
@@ -446,10 +452,8 @@ impl Planner {
         out: &mut Vec<Effect>,
     ) {
         let cid = &pin.spec.cid;
-        let plan =
-            |effort| Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
-        let is_due = self.retries.is_due(now_ms, pin, || plan(Effort::First).exhausted);
-        let plan = plan(if is_due { Effort::Again } else { Effort::First });
+        let effort = if self.retries.is_due(now_ms, cid) { Effort::Again } else { Effort::First };
+        let plan = Copies::of(pin, state, &self.away).plan(pin, fleet, self.when(now_ms, effort));
         if plan.exhausted {
             // Also during a wait: the agenda keeps only a pin's earliest time, which may have been another one.
             self.agenda.put(cid, self.retries.back_off(now_ms, pin, &self.config));

@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 
 use super::Config;
 use crate::id::{Cid, NodeId};
-use crate::pin::{Pin, Replica, ReplicaState};
+use crate::pin::Pin;
 use crate::proto::Usage;
 
-/// Pins with a back-off that is remembered.
-pub(super) const RETRIES_MAX: usize = 65_536;
 /// Free space that grows by a quarter, and by this much, may fit replicas that did not fit before.
 const GAIN_BYTES_MIN: u64 = 1 << 20;
 
@@ -21,11 +19,10 @@ struct Retry {
 
 #[derive(Default)]
 pub(super) struct Retries {
+    /// Limited only by the pins in the state: without an entry, a retry looks like a first failure.
     by_pin: BTreeMap<Cid, Retry>,
     /// The least free space that each member has had since it last gained some.
     least_free_bytes: BTreeMap<NodeId, u64>,
-    /// The log index at the last regular scan. Pins beyond [`RETRIES_MAX`] are tried once in each.
-    pub(super) rescan_index: u64,
 }
 
 impl Retries {
@@ -66,32 +63,19 @@ impl Retries {
         })
     }
 
-    /// Whether it waits for a retry. Beyond [`RETRIES_MAX`], every pin with a failed replica does.
-    pub(super) fn is_waiting(&self, pin: &Pin) -> bool {
-        let has_failed = |it: &Replica| matches!(it.state, ReplicaState::Failed { .. });
-        self.contains(&pin.spec.cid)
-            || self.by_pin.len() >= RETRIES_MAX && pin.replicas.values().any(has_failed)
-    }
-
-    /// `is_exhausted` tells a pin without a remembered wait from one that has just failed for the first time.
-    pub(super) fn is_due(&self, now_ms: u64, pin: &Pin, is_exhausted: impl Fn() -> bool) -> bool {
-        match self.by_pin.get(&pin.spec.cid) {
-            Some(retry) => retry.due_ms <= now_ms,
-            None => self.is_waiting(pin) && pin.revision <= self.rescan_index && is_exhausted(),
-        }
+    pub(super) fn is_due(&self, now_ms: u64, cid: &Cid) -> bool {
+        self.by_pin.get(cid).is_some_and(|retry| retry.due_ms <= now_ms)
     }
 
     /// Begins the next wait unless one is running, and returns its end.
     pub(super) fn back_off(&mut self, now_ms: u64, pin: &Pin, config: &Config) -> u64 {
         let needs_space = pin.replicas.values().any(|it| it.state.is_store_failure());
-        let is_full = self.by_pin.len() >= RETRIES_MAX;
         let attempts = match self.by_pin.get_mut(&pin.spec.cid) {
             Some(retry) if retry.due_ms > now_ms => {
                 retry.needs_space |= needs_space;
                 return retry.due_ms;
             }
             Some(retry) => retry.attempts.saturating_add(1),
-            None if is_full => return now_ms.saturating_add(config.retry_ms_max),
             None => 0,
         };
         let wait_ms = config.retry_ms.saturating_mul(1 << attempts.min(20));

@@ -134,10 +134,10 @@ impl Cluster {
         self.now_ms = end_ms;
     }
 
-    /// Leaves the planner no room to remember another wait.
+    /// Makes more pins wait for a retry than any queue holds.
     fn fill_retries(&mut self) {
         let mut other = self.pin(1);
-        for n in 0..super::retries::RETRIES_MAX as u64 {
+        for n in 0..super::agenda::QUEUED_MAX as u64 {
             other.spec.cid = cid(1_000 + n);
             self.planner.retries.back_off(self.now_ms, &other, &Config::default());
         }

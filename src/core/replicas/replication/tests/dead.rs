@@ -18,7 +18,7 @@ fn their_retries_take_no_slot_from_a_repair() {
         cluster.settle();
         // From now on their fetches hang.
         cluster.away = cluster.broken.clone();
-        cluster.pass(if overflows { config.rescan_ms } else { config.retry_ms });
+        cluster.pass(config.retry_ms);
         let Status { repairing, is_copying, .. } = cluster.planner.status();
         assert_eq!((repairing, is_copying), (64, false));
         let items = vec![ReplicaReport {

@@ -47,7 +47,7 @@ fn a_retry_is_kept_when_a_member_returns_during_the_wait() {
 fn a_long_wait_is_cut_short_when_a_holder_that_was_full_gains_space() {
     let with_free = |cluster: &mut Cluster, max_bytes| {
         let usage = (1..=6).map(|it| (NodeId(it), Usage { max_bytes, ..Usage::default() }));
-        cluster.planner.tell_usage(cluster.now_ms, usage.collect());
+        cluster.planner.tell_usage(usage.collect());
         cluster.step(Input::Tick);
         cluster.pass(Config::default().retry_ms);
         cluster.live(1)
@@ -76,7 +76,7 @@ fn space_on_a_member_that_the_pin_does_not_list_cuts_its_wait_short() {
     cluster.broken.clear();
     for max_bytes in [0, 1 << 30] {
         let usage = BTreeMap::from([(other, Usage { max_bytes, ..Usage::default() })]);
-        cluster.planner.tell_usage(cluster.now_ms, usage);
+        cluster.planner.tell_usage(usage);
     }
     assert!(cluster.planner.status().scanned, "a scan would hold up repairs");
     cluster.step(Input::Tick);
@@ -85,17 +85,35 @@ fn space_on_a_member_that_the_pin_does_not_list_cuts_its_wait_short() {
 }
 
 #[test]
-fn a_pin_whose_wait_does_not_fit_in_memory_is_tried_once_in_each_regular_scan() {
-    let (mut cluster, config) = (five_workers(), Config::default());
+fn a_retry_is_on_time_however_many_pins_wait() {
+    let mut cluster = five_workers();
     cluster.fill_retries();
     cluster.broken = (1..=6).map(NodeId).collect();
     cluster.commit(Op::Pin { spec: pin_spec(2, 1, 2), holders: vec![NodeId(4), NodeId(5)] });
-    cluster.pass(config.rescan_ms);
+    cluster.settle();
     cluster.broken.clear();
-    cluster.pass(config.rescan_ms - 1);
+    cluster.pass(Config::default().retry_ms - 1);
     assert_eq!(cluster.live(2), 0);
     cluster.pass(1);
     assert_eq!(cluster.live(2), 2);
+}
+
+#[test]
+fn a_replica_that_has_just_failed_stays_listed_however_many_pins_wait() {
+    let mut world = World::with_workers(3);
+    world.pin(1, (1, 2), &[2, 3]);
+    let mut cluster = Cluster::of(world);
+    cluster.fill_retries();
+    cluster.pass(Config::default().rescan_ms);
+    let (granted, state) = (cluster.pin(1).revision, ReplicaState::failed("corrupt"));
+    let items = vec![crate::pin::ReplicaReport { cid: cid(1), granted, state }];
+    // Both are committed before the planner sees either.
+    cluster.world.run_at(cluster.now_ms, Op::Report { node: NodeId(2), items });
+    cluster.set_liveness(3, Liveness::Lost);
+    let [Op::Reassign { add, remove, .. }] = &cluster.proposals[..] else {
+        panic!("{:?}", cluster.proposals)
+    };
+    assert!(add.contains(&NodeId(4)) && remove.is_empty(), "{add:?} {remove:?}");
 }
 
 #[test]
