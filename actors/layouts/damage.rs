@@ -38,6 +38,8 @@ use crate::shards::read_group;
 /// A page ends with the first entry after this long.
 const PAGE_TIME: Duration = Duration::from_secs(5);
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Damaged groups that one page remembers.
+const GROUPS_MAX: usize = 256;
 
 /// A CID, and the size of its DAG if its parent states that.
 type Link = (Cid, Option<u64>);
@@ -101,7 +103,7 @@ impl Search<'_> {
                     let parts = located.groups.get(*group as usize).map_or(&[][..], Vec::as_slice);
                     is_readable = is_readable
                         || parts.get(usize::from(*shard)).is_some_and(|it| it.is_held)
-                        || self.can_rebuild(key, parts).await;
+                        || self.can_rebuild(key, parts).await?;
                 }
                 let is_leaf = Codec::of(cid) == Some(Codec::Raw)
                     || places.first().is_some_and(|it| *dag_bytes == Some(it.2.into()));
@@ -149,16 +151,34 @@ impl Search<'_> {
         Ok(stored)
     }
 
-    async fn can_rebuild(&self, cid: &Cid, parts: &[PartHolders]) -> bool {
-        let [first, .., _] = parts else { return false };
+    async fn can_rebuild(&self, cid: &Cid, parts: &[PartHolders]) -> Result<bool, Failure> {
+        let [first, .., _] = parts else { return Ok(false) };
         if !self.rebuildable.read(|known| known.contains_key(&first.list)) {
             // Not from the readers' cache, which would hide a lost list.
             let group = read_group(&self.service.ctx, parts).await;
-            let blocks = group.map(|it| rebuildable(&it, parts));
-            self.rebuildable
-                .write(|known| known.insert(first.list.clone(), blocks.unwrap_or_default()));
+            if group.is_none() {
+                self.confirm_lost_list(parts).await?;
+            }
+            let blocks = group.map(|it| rebuildable(&it, parts)).unwrap_or_default();
+            self.rebuildable.write(|known| {
+                if known.len() >= GROUPS_MAX {
+                    known.clear();
+                }
+                known.insert(first.list.clone(), blocks)
+            });
         }
-        self.rebuildable.read(|known| known[&first.list].contains(&BlockKey::of(cid)))
+        Ok(self.rebuildable.read(|known| known[&first.list].contains(&BlockKey::of(cid))))
+    }
+
+    /// Fails unless every member that is up denies having one of the lists. A read also fails when one is slow.
+    async fn confirm_lost_list(&self, parts: &[PartHolders]) -> Result<(), Failure> {
+        let lists = Vec::from_iter(parts.iter().map(|it| it.list.to_cid()));
+        let stored = self.stored(&lists).await?;
+        if lists.iter().all(|list| stored.contains(list)) {
+            let message = format!("cannot read the lists of the group of part {}", parts[0].list);
+            return Err(failure(Code::Unavailable, message).hint("try again"));
+        }
+        Ok(())
     }
 
     async fn read(&self, cid: Cid) -> Result<Bytes, Failure> {

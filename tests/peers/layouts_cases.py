@@ -10,11 +10,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import layouts_files
-from harness.nodes import wait_for
-from harness.runner import parser_of, run
+from harness.nodes import http_request, wait_for
+from harness.runner import HAMT_SUFFIX, parser_of, run
 from layouts_nodes import MIB, STEP_SECONDS_MAX, Cluster, digest_of_output, large_file
 
 FILE_BYTES = 2000
+PAGE_MAX = 1000
 ERASURE = ("--erasure", "4+2")
 
 
@@ -193,6 +194,32 @@ def a_damaged_pin_names_its_files(network):
         for cid in cids:
             master.run("pin", "rm", cid)
     assert max(counts) > 1
+
+
+def damage_in_a_sharded_directory_is_listed_over_several_pages(network):
+    cluster, tree = Cluster(network, 4, 128 * MIB, timeout="1s"), network.directory(6000)
+    master = cluster.master
+    master.stop()
+    master.environment["IPFS_KIT_GATEWAY_LISTEN"] = "127.0.0.1:0"
+    wait_for("all workers are back", lambda: master.up().has_joined() and cluster.away() == 0)
+    cid, port = master.add(tree, "--erasure", "2+1"), master.port_of("gateway")
+    assert master.run("block", "get", cid).endswith(HAMT_SUFFIX)
+    files = {f"{cid}/{it['name']}": it["cid"] for it in master.json("ls", cid)}
+    cluster.stored_bytes()
+
+    def is_lost(path):
+        return http_request(port, "GET", f"/ipfs/{files[path]}")[0] != 200
+
+    for pair in itertools.combinations(cluster.workers, 2):
+        with cluster.without(*pair), ThreadPoolExecutor(16) as pool:
+            wait_for("both are away", lambda: cluster.away() == 2)
+            named = [it["path"] for it in json.loads(master.execute("--output", "json", "pin", "damage", cid).stdout)]
+            # The directory stands for the files that it can no longer list.
+            if cid not in named:
+                assert named == list(itertools.compress(files, pool.map(is_lost, files)))
+                if len(named) > PAGE_MAX:
+                    return
+    raise AssertionError("no pair of workers had more than one page of files")
 
 
 def what_fits_no_worker_is_spread(network):
@@ -451,6 +478,7 @@ CASES = [
     lost_shards_are_rebuilt,
     tasks_run_where_their_part_is,
     a_damaged_pin_names_its_files,
+    damage_in_a_sharded_directory_is_listed_over_several_pages,
     what_fits_no_worker_is_spread,
     large_pins_are_coded_once_they_have_settled,
     a_build_that_does_not_fit_frees_its_parts,
