@@ -315,9 +315,8 @@ impl Writer<'_> {
         .await
         {
             Ok(Err(error)) if error.code == Code::Replication => {
-                let reasons =
-                    error.message.split_once(" (").map_or("", |(_, it)| it.trim_end_matches(')'));
-                Err(failure(Code::Replication, format!("no holder could store a part ({reasons})"))
+                let reasons = error.message.find(" (").map_or("", |at| &error.message[at..]);
+                Err(failure(Code::Replication, format!("no holder could store a part{reasons}"))
                     .hint("`node.ls` shows the members' free space; free some, or add workers"))
             }
             Ok(Ok(shown)) => Ok(is_whole && shown.iter().all(|(_, it)| *it == Shown::All)),
