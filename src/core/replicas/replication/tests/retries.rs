@@ -100,7 +100,7 @@ fn a_retry_is_on_time_however_many_pins_wait() {
 
 #[test]
 fn a_replica_that_has_just_failed_stays_listed_however_many_pins_wait() {
-    let mut world = World::with_workers(3);
+    let mut world = World::with_workers(2);
     world.pin(1, (1, 2), &[2, 3]);
     let mut cluster = Cluster::of(world);
     cluster.fill_retries();
@@ -113,7 +113,7 @@ fn a_replica_that_has_just_failed_stays_listed_however_many_pins_wait() {
     let [Op::Reassign { add, remove, .. }] = &cluster.proposals[..] else {
         panic!("{:?}", cluster.proposals)
     };
-    assert!(add.contains(&NodeId(4)) && remove.is_empty(), "{add:?} {remove:?}");
+    assert_eq!((&add[..], remove.len()), (&[NodeId(1)][..], 0));
 }
 
 #[test]
